@@ -269,6 +269,12 @@ func TestExportRoundTrip(t *testing.T) {
 		require.Equal(t, x.columns("source"), x.columns(table), file)
 		require.Equal(t, rows("source"), rows(table), file)
 	}
+	// Numerics without a precision are measured first, and the other columns wait with them.
+	x.sql("CREATE TABLE sums AS SELECT s, raw, sum(i8) AS total, avg(i2) / 7 AS mean FROM source GROUP BY 1, 2")
+	x.run("export", "--table", "sums", "sums.parquet")
+	x.run("import", "--table", "sums2", "sums.parquet")
+	require.Equal(t, x.columns("sums"), x.columns("sums2"))
+	require.Equal(t, x.sql("SELECT s, raw, total, trim_scale(mean) FROM sums ORDER BY s"), rows("sums2"))
 	const query = "SELECT '=A1' AS s, -1 AS n, '' AS e, NULL AS z"
 	require.Equal(t, "s,n,e,z\n\"'=A1\",-1,\"\",\n", x.run("export", "--query", query))
 	require.Equal(t, "s,n,e,z\n\"=A1\",-1,\"\",\n", x.run("export", "--query", query, "--verbatim"))

@@ -78,7 +78,7 @@ func packages(t *testing.T) (folders []string) {
 }
 
 // doors names, for each large dependency, the one package that imports it. Raft has a second one,
-// which implements its storage.
+// which implements its storage, and parquet-go has one for reading and one for writing.
 var doors = map[string]string{
 	"go.etcd.io/etcd":                     "meta/etcd meta/etcd/member meta/etcd/etcdserver",
 	"go.etcd.io/etcd/server/v3/embed":     "meta/etcd/etcdserver",
@@ -86,7 +86,7 @@ var doors = map[string]string{
 	"github.com/cockroachdb/pebble":       "kv/storage/store",
 	"github.com/pingcap/tidb/pkg/parser":  "sql/syntax/skel",
 	"github.com/jackc/pgproto3":           "server/protocol/pgwire",
-	"github.com/parquet-go/parquet-go":    "cmd/internal/parquetfile",
+	"github.com/parquet-go/parquet-go":    "cmd/internal/parquetfile server/protocol/parquetenc",
 	"github.com/xuri":                     "cmd/internal/workbook",
 	"github.com/blevesearch/snowballstem": "sql/value/textsearch",
 	"github.com/minio/minio-go":           "server/service/backup/place",

@@ -9,6 +9,7 @@
 //     notices a client that has gone.
 //   - pgwire: wraps pgproto3: the PostgreSQL protocol.
 //   - rowenc, copyio: result rows for the protocol; COPY data in both directions.
+//   - parquetenc: writes Parquet files, wrapping parquet-go.
 //   - pgoutput: change records, and their messages.
 //   - settings: run-time parameters: SET, SHOW and their typed values.
 //   - point: the decoders of line protocol and Prometheus remote write.

@@ -3,15 +3,12 @@ package export
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"strconv"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/dejaq/fasti/cmd/internal/parquetfile"
 	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
 )
@@ -66,14 +63,16 @@ func Write(ctx context.Context, conn *pgconn.PgConn, out io.Writer, o Options) (
 		out = zipped
 	}
 	var w rowWriter
+	release := func() {}
 	if o.Parquet {
-		w, err = newParquetWriter(ctx, conn, out, statement.Fields)
+		w, release, err = newParquetWriter(ctx, conn, out, statement.Fields)
 	} else {
 		w, err = newCSVWriter(out, statement.Fields, o.Verbatim)
 	}
 	if err != nil {
 		return 0, err
 	}
+	defer release()
 	result := conn.ExecPrepared(ctx, statement.Name, nil, nil, w.Formats())
 	for ; result.NextRow(); rows++ {
 		if err := w.Write(result.Values()); err != nil {
@@ -87,19 +86,6 @@ func Write(ctx context.Context, conn *pgconn.PgConn, out io.Writer, o Options) (
 		return rows, err
 	}
 	return rows, zipped.Close()
-}
-
-func newParquetWriter(ctx context.Context, conn *pgconn.PgConn, out io.Writer, described []pgconn.FieldDescription) (rowWriter, error) {
-	fields := make([]parquetfile.Field, len(described))
-	for i, f := range described {
-		arguments := [][]byte{strconv.AppendUint(nil, uint64(f.DataTypeOID), 10), strconv.AppendInt(nil, int64(f.TypeModifier), 10)}
-		result := conn.ExecParams(ctx, "SELECT format_type($1::oid, $2::int)", arguments, nil, nil, nil).Read()
-		if result.Err != nil {
-			return nil, fmt.Errorf("failed to look up the type of column %q: %w", f.Name, result.Err)
-		}
-		fields[i] = parquetfile.Field{Name: f.Name, OID: f.DataTypeOID, Type: string(result.Rows[0][0])}
-	}
-	return parquetfile.NewWriter(out, fields)
 }
 
 type csvWriter struct {

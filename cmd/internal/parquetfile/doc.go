@@ -1,6 +1,5 @@
-// Package parquetfile wraps parquet-go. It reads a Parquet file as cells in PostgreSQL's text
-// forms, and writes the rows of a query as a Parquet file.
+// Package parquetfile reads a Parquet file with parquet-go, as cells in PostgreSQL's text forms.
 //
-// Lists, maps and structs are read as JSON. A type that Parquet lacks, such as interval, is written
-// as text. The file's metadata lists the SQL types, so that an import restores them.
+// Lists, maps and structs are read as JSON. The files of server/protocol/parquetenc list their SQL
+// types in their metadata, which then take precedence.
 package parquetfile

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/parquetenc"
 )
 
 type point struct {
@@ -84,7 +87,7 @@ func TestTypesAndNesting(t *testing.T) {
 // TestTypesFromMetadata: only the name of a built-in type gets from a file into a statement.
 func TestTypesFromMetadata(t *testing.T) {
 	for declared, want := range map[string]string{"character varying(5)[]": "character varying(5)[]", "text, extra int": "text", "mood": "text"} {
-		rows, err := readAll(sampleFile(t, parquet.KeyValueMetadata(typesKey, `{"name":"`+declared+`"}`)))
+		rows, err := readAll(sampleFile(t, parquet.KeyValueMetadata(parquetenc.TypesKey, `{"name":"`+declared+`"}`)))
 		require.NoError(t, err)
 		require.Equal(t, want, rows[0][2])
 	}
@@ -102,7 +105,7 @@ func TestTruncatedFile(t *testing.T) {
 // not pass for a shorter file.
 func TestDamagedPageHeader(t *testing.T) {
 	var file bytes.Buffer
-	w, err := NewWriter(&file, []Field{{Name: "n", Type: "text"}})
+	w, err := parquetenc.NewWriter(&file, []parquetenc.Field{{Name: "n", Type: "text"}})
 	require.NoError(t, err)
 	for range 100 {
 		require.NoError(t, w.Write([][]byte{[]byte("x")}))
@@ -143,22 +146,29 @@ func TestInt96(t *testing.T) {
 	require.Equal(t, [][]string{{"timestamp"}, {"1970-01-02 00:00:01Z"}}, rows)
 }
 
-// TestDecimalBounds checks that the statistics and the page index order decimals with their sign.
-// Readers skip rows by them.
-func TestDecimalBounds(t *testing.T) {
-	var out bytes.Buffer
-	w, err := NewWriter(&out, []Field{{Name: "n", OID: pgtype.NumericOID, Type: "numeric(10,2)"}})
-	require.NoError(t, err)
-	for _, n := range []string{"0.00", "-2.56", "0.07", "-0.01"} {
-		require.NoError(t, w.Write([][]byte{[]byte(n)}))
+// TestNumericsComeBack writes numerics without a precision and reads them. They are equal, and only a
+// column with several scales loses trailing zeros.
+func TestNumericsComeBack(t *testing.T) {
+	for _, c := range []struct{ written, read string }{
+		{"1.50 -20.00 0.00", "1.50 -20.00 0.00"},
+		{"1.5 -200 0.1250 0", "1.5 -200 0.125 0"},
+		{"1.50 NaN", "1.50 NaN"},
+	} {
+		var file bytes.Buffer
+		field := parquetenc.Field{Name: "n", OID: pgtype.NumericOID, Type: "numeric", Digits: &parquetenc.Digits{}}
+		for n := range bytes.FieldsSeq([]byte(c.written)) {
+			field.Digits.Add(n)
+		}
+		w, err := parquetenc.NewWriter(&file, []parquetenc.Field{field})
+		require.NoError(t, err)
+		for n := range bytes.FieldsSeq([]byte(c.written)) {
+			require.NoError(t, w.Write([][]byte{n}))
+		}
+		require.NoError(t, w.Close())
+		rows, err := readAll(file.Bytes())
+		require.NoError(t, err)
+		require.Equal(t, "numeric "+c.read, strings.Join(slices.Concat(rows...), " "))
 	}
-	require.NoError(t, w.Close())
-	file, err := parquet.OpenFile(bytes.NewReader(out.Bytes()), int64(out.Len()))
-	require.NoError(t, err)
-	want := [][]byte{append(bytes.Repeat([]byte{0xff}, 15), 0), append(make([]byte, 15), 7)}
-	statistics, index := file.Metadata().RowGroups[0].Columns[0].MetaData.Statistics, file.ColumnIndexes()[0]
-	require.Equal(t, want, [][]byte{statistics.MinValue, statistics.MaxValue})
-	require.Equal(t, want, [][]byte{index.MinValues[0], index.MaxValues[0]})
 }
 
 // FuzzRead: a damaged file gives an error or whole rows, and never a panic.

@@ -6,18 +6,17 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/parquetenc"
 )
 
 // Magic starts and ends a Parquet file.
 const Magic = "PAR1"
-
-// typesKey is the key of the metadata that maps column names to SQL types, as a JSON object.
-const typesKey = "fasti.types"
 
 // builtinType matches the type names that are taken from a file's metadata. They become part of a
 // CREATE TABLE statement, so nothing else may pass.
@@ -26,6 +25,7 @@ var builtinType = regexp.MustCompile(`^(boolean|smallint|integer|bigint|real|dou
 
 // Reader reads the rows of a Parquet file, one page of each column at a time.
 type Reader struct {
+	file    *parquet.File
 	columns []record.Column
 	nodes   []*node
 	groups  []parquet.RowGroup
@@ -57,10 +57,10 @@ func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
 		return nil, fmt.Errorf("the Parquet file is damaged or incomplete: %w", err)
 	}
 	var sqlTypes map[string]string
-	if text, ok := file.Lookup(typesKey); ok {
-		_ = json.Unmarshal([]byte(text), &sqlTypes) // without them, the Parquet types decide
-	}
-	r := &Reader{groups: file.RowGroups(), buffer: make([]parquet.Row, 16)}
+	var padded []string
+	r := &Reader{file: file, groups: file.RowGroups(), buffer: make([]parquet.Row, 16)}
+	// Without these, the Parquet types decide.
+	_, _ = r.Metadata(parquetenc.TypesKey, &sqlTypes), r.Metadata(parquetenc.PaddedKey, &padded)
 	elements := []format.SchemaElement(file.Metadata().Schema[1:])
 	for _, c := range file.Root().Columns() {
 		n, err := r.newNode(c, &elements)
@@ -73,6 +73,9 @@ func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
 		} else if builtinType.MatchString(sqlTypes[c.Name()]) {
 			column.Type = sqlTypes[c.Name()]
 		}
+		if _, isDecimal := logicalType(c.Type()).(*format.DecimalType); isDecimal && slices.Contains(padded, c.Name()) {
+			n.leaf = n.leaf.withoutTrailingZeros()
+		}
 		r.nodes, r.columns = append(r.nodes, n), append(r.columns, column)
 	}
 	if len(r.columns) > record.MaxColumns {
@@ -80,6 +83,12 @@ func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
 	}
 	r.cells = make([]record.Cell, len(r.columns))
 	return r, nil
+}
+
+// Metadata decodes the JSON that the file's metadata has under a key.
+func (r *Reader) Metadata(key string, into any) error {
+	text, _ := r.file.Lookup(key)
+	return json.Unmarshal([]byte(text), into)
 }
 
 // node is a field of the schema.

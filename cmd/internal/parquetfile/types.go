@@ -1,6 +1,7 @@
 package parquetfile
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -144,6 +145,19 @@ func decimalType(t *format.DecimalType) (leafType, error) {
 		}
 		return append(dst, new(big.Rat).SetFrac(&n, divisor).FloatString(int(t.Scale))...)
 	}}, nil
+}
+
+// withoutTrailingZeros returns t for decimals that had various scales before they were written.
+func (t leafType) withoutTrailingZeros() leafType {
+	appendPadded := t.appendText
+	t.appendText = func(dst []byte, v parquet.Value) []byte {
+		start := len(dst)
+		if dst = appendPadded(dst, v); bytes.IndexByte(dst[start:], '.') < 0 {
+			return dst
+		}
+		return bytes.TrimSuffix(bytes.TrimRight(dst, "0"), []byte{'.'})
+	}
+	return t
 }
 
 func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }

@@ -1,4 +1,4 @@
-package parquetfile
+package parquetenc
 
 import (
 	"encoding/binary"
@@ -7,11 +7,17 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"math/big"
-	"slices"
 
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/parquet-go/parquet-go"
+)
+
+// The keys of a file's metadata.
+const (
+	// TypesKey maps the names of the columns to SQL types, as a JSON object.
+	TypesKey = "fasti.types"
+	// PaddedKey lists the columns in which decimals have got trailing zeros, as a JSON array.
+	PaddedKey = "fasti.padded"
 )
 
 // A row group is kept in memory until it has this many bytes of input or this many values.
@@ -23,7 +29,7 @@ const (
 // PostgreSQL counts from the year 2000, and Parquet from 1970.
 const (
 	epochDays   = 10957
-	epochMicros = epochDays * secondsPerDay * 1_000_000
+	epochMicros = epochDays * 86400 * 1_000_000
 )
 
 // Field describes a column of a query's result.
@@ -32,6 +38,11 @@ type Field struct {
 	OID  uint32
 	// Type is the type's name with its modifiers, as format_type returns it.
 	Type string
+	// Digits describes the values of a numeric column. It may be nil unless NeedsDigits says otherwise.
+	Digits *Digits
+	// ID is stored as Parquet's field ID, unless it is 0.
+	ID      int
+	NotNull bool
 }
 
 // encoder converts the values of a column from the wire protocol.
@@ -39,6 +50,8 @@ type encoder struct {
 	node     parquet.Node
 	isBinary bool
 	encode   func(wire []byte) (parquet.Value, error)
+	// decimals is set for a column of decimals.
+	decimals *decimalColumn
 }
 
 // Writer writes a Parquet file with Snappy compression.
@@ -49,6 +62,7 @@ type Writer struct {
 	rows     []parquet.Row // one row
 	// groupBytes and groupValues measure the current row group.
 	groupBytes, groupValues int
+	batches                 batchEncoder
 }
 
 // orderedGroup keeps the order of a query's columns, which parquet.Group would sort by name.
@@ -68,14 +82,21 @@ func NewWriter(out io.Writer, fields []Field) (*Writer, error) {
 			return nil, fmt.Errorf("the query has two columns named %q; rename one with AS", f.Name)
 		}
 		e := encoderOf(f)
-		w.encoders, sqlTypes[f.Name], root.Group[f.Name] = append(w.encoders, e), f.Type, parquet.Optional(e.node)
+		node := e.node
+		if !f.NotNull {
+			node = parquet.Optional(node)
+		}
+		if f.ID != 0 {
+			node = parquet.FieldID(node, f.ID)
+		}
+		w.encoders, sqlTypes[f.Name], root.Group[f.Name] = append(w.encoders, e), f.Type, node
 		root.fields = append(root.fields, parquet.Group{f.Name: root.Group[f.Name]}.Fields()[0])
 	}
 	metadata, err := json.Marshal(sqlTypes)
 	if err != nil {
 		return nil, err
 	}
-	w.out = parquet.NewGenericWriter[any](out, parquet.NewSchema("query", root), parquet.Compression(&parquet.Snappy), parquet.KeyValueMetadata(typesKey, string(metadata)),
+	w.out = parquet.NewGenericWriter[any](out, parquet.NewSchema("query", root), parquet.Compression(&parquet.Snappy), parquet.KeyValueMetadata(TypesKey, string(metadata)),
 		// The plain encoding and pages of version 1 are what every reader knows.
 		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.DataPageVersion(1), parquet.PageBufferSize(64<<10))
 	return w, nil
@@ -103,29 +124,60 @@ func (w *Writer) Write(values [][]byte) error {
 		if err != nil {
 			return fmt.Errorf("column %q: %w", w.fields[i].Name, err)
 		}
-		w.rows[0][i] = v.Level(0, 1, i)
+		w.rows[0][i] = v.Level(0, w.fields[i].level(), i)
 		w.groupBytes += len(wire)
 	}
 	if _, err := w.out.WriteRows(w.rows); err != nil {
 		return err
 	}
-	if w.groupValues += len(values); w.groupBytes < maxGroupBytes && w.groupValues < maxGroupValues {
+	return w.countValues(len(values))
+}
+
+// level returns the definition level of a value that is not NULL.
+func (f *Field) level() int {
+	if f.NotNull {
+		return 0
+	}
+	return 1
+}
+
+// countValues ends the row group if the values that were just written have filled it.
+func (w *Writer) countValues(n int) error {
+	if w.groupValues += n; w.groupBytes < maxGroupBytes && w.groupValues < maxGroupValues {
 		return nil
 	}
 	w.groupBytes, w.groupValues = 0, 0
 	return w.out.Flush()
 }
 
+// Size estimates the bytes of the file so far.
+func (w *Writer) Size() int64 { return w.out.Size() }
+
+// SetMetadata stores a value as JSON in the file's metadata.
+func (w *Writer) SetMetadata(key string, value any) error {
+	text, err := json.Marshal(value)
+	w.out.SetKeyValueMetadata(key, string(text))
+	return err
+}
+
 // Close writes the last row group and the footer.
-func (w *Writer) Close() error { return w.out.Close() }
+func (w *Writer) Close() error {
+	padded := []string{}
+	for i, e := range w.encoders {
+		if e.decimals != nil && e.decimals.isPadded {
+			padded = append(padded, w.fields[i].Name)
+		}
+	}
+	return errors.Join(w.SetMetadata(PaddedKey, padded), w.out.Close())
+}
 
 func encoderOf(f Field) encoder {
 	order := binary.BigEndian
 	fromBinary := func(node parquet.Node, convert func([]byte) parquet.Value) encoder {
-		return encoder{node, true, func(wire []byte) (parquet.Value, error) { return convert(wire), nil }}
+		return encoder{node: node, isBinary: true, encode: func(wire []byte) (parquet.Value, error) { return convert(wire), nil }}
 	}
 	int64Value := func(b []byte) parquet.Value { return parquet.Int64Value(int64(order.Uint64(b))) }
-	text := encoder{parquet.String(), false, func(wire []byte) (parquet.Value, error) { return parquet.ByteArrayValue(wire), nil }}
+	text := encoder{node: parquet.String(), encode: func(wire []byte) (parquet.Value, error) { return parquet.ByteArrayValue(wire), nil }}
 	switch f.OID {
 	case pgtype.BoolOID:
 		return fromBinary(parquet.Leaf(parquet.BooleanType), func(b []byte) parquet.Value { return parquet.BooleanValue(b[0] != 0) })
@@ -148,14 +200,12 @@ func encoderOf(f Field) encoder {
 	case pgtype.DateOID:
 		return fromBinary(parquet.Date(), encodeDate)
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
-		return encoder{parquet.TimestampAdjusted(parquet.Microsecond, f.OID == pgtype.TimestamptzOID), true, encodeTimestamp}
+		return encoder{node: parquet.TimestampAdjusted(parquet.Microsecond, f.OID == pgtype.TimestamptzOID), isBinary: true, encode: encodeTimestamp}
 	case pgtype.JSONOID, pgtype.JSONBOID:
 		text.node = parquet.JSON()
 	case pgtype.NumericOID:
-		// A numeric without a precision stays text, because each value has a scale of its own.
-		var precision, scale int
-		if _, err := fmt.Sscanf(f.Type, "numeric(%d,%d)", &precision, &scale); err == nil && precision <= 38 && scale >= 0 && scale <= precision {
-			return decimalEncoder(precision, scale)
+		if c := newDecimalColumn(f); c != nil {
+			return encoder{node: c.node(), encode: c.encodeText, decimals: c}
 		}
 	}
 	return text
@@ -170,26 +220,20 @@ func encodeDate(wire []byte) parquet.Value {
 	return parquet.Int32Value(days + epochDays)
 }
 
+var errTooLate = errors.New("a timestamp is too late for Parquet; cast the column to text")
+
 func encodeTimestamp(wire []byte) (parquet.Value, error) {
-	micros := int64(binary.BigEndian.Uint64(wire))
-	switch {
-	case micros == math.MaxInt64 || micros == math.MinInt64:
-		return parquet.Int64Value(max(micros, -math.MaxInt64)), nil
-	case micros >= math.MaxInt64-epochMicros:
-		return parquet.Value{}, errors.New("a timestamp is too late for Parquet; cast the column to text")
+	micros, ok := unixMicros(int64(binary.BigEndian.Uint64(wire)))
+	if !ok {
+		return parquet.Value{}, errTooLate
 	}
-	return parquet.Int64Value(micros + epochMicros), nil
+	return parquet.Int64Value(micros), nil
 }
 
-func decimalEncoder(precision, scale int) encoder {
-	const size = 16
-	modulus := new(big.Int).Lsh(big.NewInt(1), 8*size)
-	return encoder{parquet.Decimal(scale, precision, parquet.FixedLenByteArrayType(size)), false, func(wire []byte) (parquet.Value, error) {
-		// The server prints exactly scale decimal places.
-		n, ok := new(big.Int).SetString(string(slices.DeleteFunc(slices.Clone(wire), func(c byte) bool { return c == '.' })), 10)
-		if !ok {
-			return parquet.Value{}, fmt.Errorf("a Parquet decimal cannot hold %s; cast the column to text or float8", wire)
-		}
-		return parquet.FixedLenByteArrayValue(n.Mod(n, modulus).FillBytes(make([]byte, size))), nil
-	}}
+// unixMicros converts a timestamp. It treats the infinities as encodeDate does.
+func unixMicros(micros int64) (_ int64, ok bool) {
+	if micros == math.MaxInt64 || micros == math.MinInt64 {
+		return max(micros, -math.MaxInt64), true
+	}
+	return micros + epochMicros, micros < math.MaxInt64-epochMicros
 }

@@ -1,0 +1,161 @@
+package parquetenc
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/parquet-go/parquet-go"
+
+	"github.com/dejaq/fasti/kv/column/decimal"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/protocol/rowenc"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// stepRows is how many values of a column are converted at once. They then stay in the processor's cache.
+const stepRows = 512
+
+// batchEncoder is the memory that WriteBatch uses again.
+type batchEncoder struct {
+	// wire gives the wire forms of the types that have no loop of their own.
+	wire   *rowenc.Fields
+	flat   vector.Scratch
+	values []parquet.Value
+	arena  []byte
+}
+
+// Measure adds the numerics of b, which has no selection, to the Digits of fields. It reports whether the
+// type of a column has changed, so that a file which was begun with those fields cannot take b.
+func Measure(fields []Field, b *vector.Batch) (hasChanged bool, _ error) {
+	var text []byte
+	for i := range fields {
+		f, v := &fields[i], b.Cols[i]
+		if f.OID != pgtype.NumericOID {
+			continue
+		}
+		if f.Digits == nil {
+			f.Digits = &Digits{}
+		}
+		before := f.decimalType()
+		if v.Form == vector.Scaled && b.Len > 0 { // the extremes have the most digits
+			f.Digits.Add(decimal.AppendInt64(text, slices.Min(v.I64[:b.Len]), int(v.Exp)))
+			f.Digits.Add(decimal.AppendInt64(text, slices.Max(v.I64[:b.Len]), int(v.Exp)))
+		}
+		for row := 0; row < b.Len && v.Form != vector.Scaled; row++ {
+			if v.IsNull(row) {
+				continue
+			}
+			d, err := decimal.Decode(v.Bytes(row))
+			if err != nil {
+				return false, err
+			}
+			text = d.AppendText(text[:0])
+			f.Digits.Add(text)
+		}
+		hasChanged = hasChanged || f.decimalType() != before
+	}
+	return hasChanged, nil
+}
+
+// WriteBatch writes the rows of b, which has no selection. Its columns have the types ts.
+func (w *Writer) WriteBatch(b *vector.Batch, ts []types.Type) (err error) {
+	e := &w.batches
+	if e.wire == nil {
+		if e.wire, err = rowenc.NewFields(ts, w.Formats(), value.Default()); err != nil {
+			return err
+		}
+		e.values = make([]parquet.Value, stepRows)
+	}
+	e.wire.Set(b)
+	for i, out := range w.out.ColumnWriters() {
+		v := b.Cols[i]
+		if v.Kind != vector.Bytes {
+			v = e.flat.Flatten(v, b.Rows())
+		}
+		for from := 0; from < b.Len; from += stepRows {
+			values := e.values[:min(stepRows, b.Len-from)]
+			if err := w.convert(values, i, v, from); err != nil {
+				return fmt.Errorf("column %q: %w", w.fields[i].Name, err)
+			}
+			for k := 0; k < len(values) && v.Nulls != nil; k++ {
+				if v.IsNull(from + k) {
+					values[k] = parquet.Value{}
+				}
+			}
+			if _, err := out.WriteRowValues(values); err != nil {
+				return err
+			}
+		}
+	}
+	return w.countValues(b.Len * len(b.Cols))
+}
+
+// convert fills values with the rows of column i that begin at from. A NULL gets any value.
+func (w *Writer) convert(values []parquet.Value, i int, v *vector.Vector, from int) error {
+	e, level := &w.batches, w.fields[i].level()
+	switch oid := w.fields[i].OID; {
+	case oid == pgtype.Int2OID || oid == pgtype.Int4OID:
+		for k, n := range v.I32[from : from+len(values)] {
+			values[k] = parquet.Int32Value(n).Level(0, level, i)
+		}
+	case oid == pgtype.Int8OID:
+		for k, n := range v.I64[from : from+len(values)] {
+			values[k] = parquet.Int64Value(n).Level(0, level, i)
+		}
+	case oid == pgtype.Float8OID:
+		for k, f := range v.F64[from : from+len(values)] {
+			values[k] = parquet.DoubleValue(f).Level(0, level, i)
+		}
+	case oid == pgtype.TimestampOID || oid == pgtype.TimestamptzOID:
+		for k, n := range v.I64[from : from+len(values)] {
+			micros, ok := unixMicros(n)
+			if !ok {
+				return errTooLate
+			}
+			values[k] = parquet.Int64Value(micros).Level(0, level, i)
+		}
+	case e.wire.IsString(i):
+		for k := range values {
+			text, _ := e.wire.Bytes(i, from+k)
+			values[k] = parquet.ByteArrayValue(text).Level(0, level, i)
+			w.groupBytes += len(text)
+		}
+	default:
+		return w.convertEach(values, i, v, from)
+	}
+	return nil
+}
+
+// convertEach is convert for the remaining types.
+func (w *Writer) convertEach(values []parquet.Value, i int, v *vector.Vector, from int) (err error) {
+	e, decimals := &w.batches, w.encoders[i].decimals
+	// A value keeps pointing into the former memory of the arena when that grows.
+	e.arena = e.arena[:0]
+	for k := range values {
+		row, start := from+k, len(e.arena)
+		switch {
+		case v.IsNull(row):
+			continue
+		case decimals != nil:
+			var d decimal.Decimal
+			if v.Form == vector.Scaled {
+				d = decimal.New(v.I64[row], int(v.Exp))
+			} else if d, err = decimal.Decode(v.Bytes(row)); err != nil {
+				return err
+			}
+			e.arena = append(e.arena, make([]byte, decimalBytes)...)
+			values[k], err = decimals.encode(e.arena[start:], d)
+		default:
+			e.arena, _ = e.wire.Append(e.arena, i, row)
+			values[k], err = w.encoders[i].encode(e.arena[start:])
+		}
+		if err != nil {
+			return err
+		}
+		values[k] = values[k].Level(0, w.fields[i].level(), i)
+	}
+	w.groupBytes += len(e.arena)
+	return nil
+}
