@@ -38,6 +38,11 @@ const (
 	// LevelKeptRollups lets a dropped continuous aggregate keep its definition and its state. An earlier
 	// release would bring it back as a broken table.
 	LevelKeptRollups = 16
+	// LevelRollupChanges lets a continuous aggregate get another query. An earlier release would go on using
+	// the stored rows of the old one.
+	LevelRollupChanges = 16
+	// LevelQuotas lets a table have a max_size. An earlier release would ignore and forget it.
+	LevelQuotas = 16
 	// LevelDropRecords stores when slices were dropped. An earlier release would drop slices without that record.
 	LevelDropRecords = 16
 	// LevelTimeline stores how timestamps relate to dates. An earlier release would not keep that record up to date.

@@ -508,6 +508,7 @@ func (r *Rollup) fields(c *codec) {
 	c.flag(7, &r.Bucket.HasOrigin)
 	c.text(8, &r.Bucket.Zone)
 	c.flag(9, &r.MaterializedOnly)
+	unsigned(c, 10, &r.Revision)
 }
 
 func (s *Sequence) fields(c *codec) {

@@ -19,6 +19,8 @@ type Rollup struct {
 	Bucket Bucket
 	// MaterializedOnly remembers TimescaleDB's option. It does not change what a read returns.
 	MaterializedOnly bool
+	// Revision counts the changes of the query. Each makes all buckets stale that are not frozen.
+	Revision uint32
 }
 
 // Bucket holds the constant arguments of a continuous aggregate's time_bucket.

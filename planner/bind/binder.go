@@ -33,6 +33,8 @@ type Binder struct {
 type statementState struct {
 	params []types.Type // by number; Invalid when $n was not seen, Unknown when not resolved
 	nextID int
+	// writtenRollups has the continuous aggregates whose rows the statement changes.
+	writtenRollups []schema.ObjectID
 	// readsCTID says that the statement names the column ctid.
 	readsCTID bool
 	// setsPerRow says that a call of set_config reads columns. A correlated subquery must then run for each row.
@@ -132,7 +134,7 @@ func (b *Binder) Finish(s *bound.Statement) error {
 			s.Sources = b.resultSources(s)
 		}
 	}
-	s.Routines = s.Routines || b.callsRoutines
+	s.Routines, s.WrittenRollups = s.Routines || b.callsRoutines || b.writtenRollups != nil, b.writtenRollups
 	if err := b.checkParams(s.Root); err != nil {
 		return err
 	}

@@ -48,6 +48,9 @@ func throughView(view *catalog.View, o *schema.Object, above ...schema.ObjectID)
 	if slices.Contains(above, o.ID) {
 		return no(readsItself)
 	}
+	if o.Rollup() != nil {
+		return throughRollup(view, o), refusal{}
+	}
 	list, err := parse.Parse(o.View.Text, parse.Options{})
 	if err != nil || len(list) != 1 {
 		return no("Its text means nothing any more.")
@@ -340,6 +343,9 @@ func (b *Binder) target(n ast.Name, verb string) (*schema.Table, *through, error
 	}
 	if v == nil {
 		return nil, nil, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "cannot %s view \"%s\"", verb, no.view.Name).WithDetail("%s", no.reason)
+	}
+	if v.table.StoresRollup() {
+		b.noteRollupWrite(v.table)
 	}
 	return v.table, v, nil
 }

@@ -29,6 +29,8 @@ type changed struct {
 	barrier  *logical.Limit
 	// old has the IDs of the columns of a view with INSTEAD OF triggers, and is nil for a table.
 	old []int
+	// bucket is like old for a continuous aggregate, but has only the ID of the bucket.
+	bucket []int
 	// mayRepeat says that node has a join in which a row may find several partners.
 	mayRepeat bool
 }
@@ -77,6 +79,11 @@ func (b *Binder) rowsToChange(need schema.Privilege, ref *ast.TableRef, more []a
 	if c.node = c.scan; c.security != nil {
 		c.barrier = barrierOver(c.scan)
 		c.node = c.barrier
+	}
+	if v != nil && t.StoresRollup() { // a refresh names the table itself
+		if err := b.readRollupRows(c); err != nil {
+			return nil, err
+		}
 	}
 	if c.node, err = b.chosen(v, c.node, c.item); err != nil {
 		return nil, err
@@ -186,7 +193,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	rsc := &scope{items: []*item{seen}, entries: []*item{seen}, ctes: sc.ctes}
 	rsc.items = append(rsc.items, sc.items[1:]...)
 	rsc.entries = append(rsc.entries, sc.entries[1:]...)
-	u := &logical.Update{Table: c.table, Old: c.old, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
+	u := &logical.Update{Table: c.table, Old: slices.Concat(c.old, c.bucket), Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	if rsc, err = b.withVersions(rsc, s.Versions, sc.items[0], seen, c.item.cols...); err != nil {
 		return nil, err
 	}
@@ -217,7 +224,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 		used.AddExpr(e)
 	}
 	for _, col := range p.Input.Cols() {
-		if (used.Has(col.ID) || slices.Contains(c.old, col.ID)) && col.ID != c.locator.ID {
+		if (used.Has(col.ID) || slices.Contains(u.Old, col.ID)) && col.ID != c.locator.ID {
 			p.Exprs, p.Out = append(p.Exprs, col.Ref()), append(p.Out, col)
 		}
 	}
@@ -373,7 +380,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err := b.unusedCTEs(ctes); err != nil {
 		return nil, err
 	}
-	d := &logical.Delete{Input: c.node, Old: c.old, Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
+	d := &logical.Delete{Input: c.node, Old: slices.Concat(c.old, c.bucket), Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
 		return nil, err
 	}

@@ -27,6 +27,8 @@ type RollupDefinition struct {
 	// HiddenBucket is set if the view does not select its bucket. It is a further column for the stored
 	// rows, and BucketColumn is its ordinal.
 	HiddenBucket *schema.Column
+	// Types are those of the query's columns.
+	Types []types.Type
 }
 
 func invalidRollup(detail string, args ...any) *sqlerr.Error {
@@ -54,6 +56,7 @@ func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query, isDumped bool) (de
 	}
 	var bucket expr.Call
 	for i, c := range r.cols {
+		def.Types = append(def.Types, b.DeclaredType(c))
 		agg, key := groupKeyOf(r.node, c.ID)
 		if call, ok := key.(expr.Call); ok && def.Source == 0 {
 			if def.Source = bucketedRelation(agg, call); def.Source != 0 {

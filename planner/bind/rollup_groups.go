@@ -163,7 +163,8 @@ func (b *Binder) RollupLookup(l Lookup) (_ *bound.Statement, err error) {
 	scan := b.scan(l.Table, false, l.Table.Name, false)
 	r := result{scan, scan.Out}
 	if l.Table.StoresRollup() {
-		if r, err = b.rollupQuery(b.View().ObjectByID(l.Table.RollupID()), &scope{}); err != nil {
+		o := b.View().ObjectByID(l.Table.RollupID())
+		if r, err = b.rollupQuery(o, o.View.Columns, &scope{}); err != nil {
 			return nil, err
 		}
 	}

@@ -29,10 +29,13 @@ import (
 // another continuous aggregate, the stale range becomes that one's from and to. Otherwise each range
 // of the upper level would run all ranges of the lower one. A query with joins has two more branches
 // (patchParts).
-func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
+//
+// The result has the given columns. For a write those are all of the stored rows, followed by the
+// locator, which is NULL for a computed row.
+func (b *Binder) rollupQuery(o *schema.Object, columns []schema.Column, sc *scope) (result, error) {
 	rows := b.View().TableByID(o.Rollup().Rows)
 	stored := b.scan(rows, false, o.Name, false)
-	storedCols := stored.Out[:len(o.View.Columns)]
+	storedCols := stored.Out[:len(columns)]
 	if b.analyzingRollup {
 		return result{stored, storedCols}, nil
 	}
@@ -66,7 +69,7 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 			parts = append(parts, patched...)
 		}
 	}
-	all := perRange(ranges, b.appendParts(o, parts...))
+	all := perRange(ranges, b.appendParts(columns, parts...))
 	if source := b.View().RollupSource(o); source.Columns[source.Time].NotNull {
 		return all, nil
 	}
@@ -78,7 +81,7 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	return b.appendParts(o, all, perRange(needed, timeless)), nil
+	return b.appendParts(columns, all, perRange(needed, timeless)), nil
 }
 
 // RollupRefresh binds the statement that computes the rows of a continuous aggregate for the times
@@ -249,15 +252,23 @@ func perRange(ranges logical.Node, part result) result {
 	return result{p, part.cols}
 }
 
-// appendParts returns the UNION ALL of results that have the columns of the view o.
-func (b *Binder) appendParts(o *schema.Object, parts ...result) result {
+// appendParts returns the UNION ALL of results that begin with the given columns. The last may be missing.
+func (b *Binder) appendParts(columns []schema.Column, parts ...result) result {
 	all := &logical.Append{}
-	for _, c := range o.View.Columns {
+	for _, c := range columns {
 		col := b.col(c.Name, c.Type)
 		b.setCollation(col.ID, c.Collation)
 		all.Out = append(all.Out, col)
 	}
 	for _, part := range parts {
+		if last := len(columns) - 1; len(part.cols) == last {
+			p := &logical.Project{Input: part.node, Out: append(slices.Clip(part.cols), b.col(columns[last].Name, columns[last].Type))}
+			for _, c := range part.cols {
+				p.Exprs = append(p.Exprs, c.Ref())
+			}
+			p.Exprs = append(p.Exprs, expr.Const{T: columns[last].Type, Value: vector.NullDatum})
+			part = result{p, p.Out}
+		}
 		ids := make([]int, len(all.Out))
 		for i, c := range part.cols[:len(ids)] { // without a hidden bucket
 			ids[i] = c.ID

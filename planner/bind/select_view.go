@@ -324,7 +324,7 @@ func (b *Binder) viewRef(o *schema.Object, t *ast.TableRef, sc *scope, shown *sc
 	}
 	access := b.RequireObject(o, need)
 	if o.Rollup() != nil && lock == nil { // with a lock the query itself is refused, as it groups
-		r, err = b.rollupQuery(o, sc)
+		r, err = b.rollupQuery(o, o.View.Columns, sc)
 	} else if o.Sequence == nil {
 		r, err = b.viewQuery(o, lock, sc)
 	}

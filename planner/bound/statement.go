@@ -39,6 +39,9 @@ type Statement struct {
 	Calls bool
 	// Routines reports that the statement calls user-defined functions or fires triggers.
 	Routines bool
+	// WrittenRollups lists the continuous aggregates whose rows it changes. Routines is then set too, because
+	// the session runs statements of its own between the rows.
+	WrittenRollups []schema.ObjectID
 	// Procedure is set for a CALL of a user-defined procedure. Root computes its arguments.
 	Procedure *Procedure
 	// Locks is "SELECT FOR UPDATE" or so if the statement locks rows that it reads.

@@ -80,6 +80,9 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	if err := b.checkLocalDeadlines(st, r.Table, t); err != nil {
 		return nil, err
 	}
+	if err := b.retypeRollups(c, b.altered.rollups); err != nil {
+		return nil, err
+	}
 	b.spareKeyRewrite(b.altered, actions)
 	if n := newDeadlineIndexes(t); n > 0 {
 		// If the statement only adds one index, building it is enough. Otherwise a rewrite fills it.

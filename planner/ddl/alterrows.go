@@ -24,6 +24,8 @@ type alterRows struct {
 	rules  []rowRule
 	// anew: the rows must be written anew, since they lie or read otherwise under table.
 	anew bool
+	// rollups are the continuous aggregates that read a column whose type changes.
+	rollups []*schema.Object
 }
 
 // newAlterRows begins to alter a table. The change's copy has the declared key and order until

@@ -43,7 +43,7 @@ func (b *binder) alterColumnType(c *bound.Change, t *schema.Table, i int, a *ast
 	if err != nil {
 		return err
 	}
-	if err := b.retypable(c, t, i); err != nil {
+	if err := b.retypable(c, t, i, a.Expr == nil && widens(col.Type, def.Type, t.Time == i)); err != nil {
 		return err
 	}
 	change := b.retypingOf(t, i)
@@ -119,13 +119,18 @@ func retimed(t *schema.Table, to types.Type, pos int) (unit int64, err error) {
 	}
 }
 
-// retypable refuses a column whose type others rely on.
-func (b *binder) retypable(c *bound.Change, t *schema.Table, i int) error {
+// retypable refuses a column whose type others rely on. Continuous aggregates can follow if it is widened.
+func (b *binder) retypable(c *bound.Change, t *schema.Table, i int, isWidened bool) error {
 	col := &t.Columns[i]
 	for _, o := range bind.StoredQueries(c.View) {
-		if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: col.ID}) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-				WithDetail("rule _RETURN on %s depends on column \"%s\"", b.DescribeObject(o), col.Name)
+		switch {
+		case !slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: col.ID}):
+		case o.Rollup() == nil:
+			return errUsedByView(b.DescribeObject(o), col.Name)
+		case !isWidened:
+			return errUsedByView(b.DescribeObject(o), col.Name).WithHint("A continuous aggregate follows only a change to a wider type, without USING.")
+		default:
+			b.altered.rollups = append(b.altered.rollups, o)
 		}
 	}
 	for _, o := range c.View.Objects(schema.FunctionObject) {
@@ -146,6 +151,11 @@ func (b *binder) retypable(c *bound.Change, t *schema.Table, i int) error {
 			WithDetail("Column \"%s\" is used by generated column \"%s\".", col.Name, t.Columns[generated[0]].Name)
 	}
 	return err
+}
+
+func errUsedByView(view, column string) *sqlerr.Error {
+	return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
+		WithDetail("rule _RETURN on %s depends on column \"%s\"", view, column)
 }
 
 // retypeValue checks that the default of column i, which has its old type, can become

@@ -21,6 +21,9 @@ func (b *binder) createMaterializedView(s *ast.CreateMaterializedView) (*bound.S
 	if isContinuous(s) {
 		return b.createRollup(s, false)
 	}
+	if s.Replace {
+		return nil, sqlerr.NotSupported("CREATE OR REPLACE of a materialized view that is not a continuous aggregate")
+	}
 	definition, err := b.materializedQuery(s.Query)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,9 @@ import (
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
@@ -67,6 +69,8 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 	switch exists := b.relationExists(ns, name); {
 	case b.IsTemporary(ns):
 		return nil, sqlerr.NotSupported("a temporary continuous aggregate")
+	case exists && s.Replace:
+		return st, b.replaceRollup(c, st, b.View().Object(schema.ViewObject, ns, name), s, cols)
 	case exists && !s.IfNotExists:
 		return nil, sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", name)
 	case exists:
@@ -75,35 +79,9 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 		return st, nil
 	}
 	o := &schema.Object{Kind: schema.ViewObject, Namespace: ns, Name: name, Owner: b.User(), ACL: acl.Default(b.Resolver, "TABLES", b.User(), ns), View: &schema.View{}}
-	if err := b.viewColumns(o.View, cols, s.Cols); err != nil {
-		return nil, err
-	}
-	if err := b.checkUsageOfTypes(o.View.Columns); err != nil {
-		return nil, err
-	}
-	// The statement keeps the privileges that its query needs, because a continuous aggregate,
-	// unlike a view, reads its tables in the background.
-	needed := b.Access
-	if err := b.RecordView(o, s.Query); err != nil {
-		return nil, err
-	}
-	if err := b.checkNoRowSecurity(o); err != nil {
-		return nil, err
-	}
-	var used []bind.UsedFunction
-	def, err := b.CollectingFunctions(&used).AnalyzeRollup(o, s.Query, isDumped)
+	def, err := b.defineRollup(o, s, cols, isDumped)
 	if err != nil {
 		return nil, err
-	}
-	o.Depends = withCalls(o.Depends, used)
-	if isDumped {
-		// A dump grants privileges last, so the owner of a continuous aggregate below this one may not
-		// have them yet. Every read and refresh checks them.
-		needed = slices.DeleteFunc(needed, func(a *privilege.Access) bool { return a.As != 0 })
-	}
-	b.Access = needed
-	for _, a := range needed { // a dump fills its materialized views last
-		a.Unpopulated = a.Unpopulated && s.WithData
 	}
 	if err := b.lockRollupSource(c, def.Source); err != nil {
 		return nil, err
@@ -123,9 +101,45 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 	if s.WithData {
 		st.Populate = []string{ns, name}
 	}
-	err = b.setRollupOptions(c, st, o, rows, s.Options, true)
+	b.altered = &alterRows{old: rows.Clone(), table: rows} // it has no rows to rewrite
+	err = b.setRollupOptions(c, st, o, s.Options, true)
 	state.History = rows.History
 	return st, err
+}
+
+// defineRollup checks the query of s, which has the given outputs, and stores it in the empty view o.
+func (b *binder) defineRollup(o *schema.Object, s *ast.CreateMaterializedView, cols []logical.Col, isDumped bool) (def bind.RollupDefinition, err error) {
+	if err := b.viewColumns(o.View, cols, s.Cols); err != nil {
+		return def, err
+	}
+	if err := b.checkUsageOfTypes(o.View.Columns); err != nil {
+		return def, err
+	}
+	// The statement keeps the privileges that its query needs, because a continuous aggregate,
+	// unlike a view, reads its tables in the background.
+	needed := b.Access
+	if err := b.RecordView(o, s.Query); err != nil {
+		return def, err
+	}
+	if err := b.checkNoRowSecurity(o); err != nil {
+		return def, err
+	}
+	var used []bind.UsedFunction
+	def, err = b.CollectingFunctions(&used).AnalyzeRollup(o, s.Query, isDumped)
+	if err != nil {
+		return def, err
+	}
+	o.Depends = withCalls(o.Depends, used)
+	if isDumped {
+		// A dump grants privileges last, so the owner of a continuous aggregate below this one may not
+		// have them yet. Every read and refresh checks them.
+		needed = slices.DeleteFunc(needed, func(a *privilege.Access) bool { return a.As != 0 })
+	}
+	b.Access = needed
+	for _, a := range needed { // a dump fills its materialized views last
+		a.Unpopulated = a.Unpopulated && s.WithData
+	}
+	return def, nil
 }
 
 // lockRollupSource puts the table whose slices a new continuous aggregate reads into the change. That
@@ -198,9 +212,10 @@ func addRollupTable(c *bound.Change, o *schema.Object, t *schema.Table) *schema.
 	return c.Table(t)
 }
 
-// setRollupOptions applies the options of CREATE or ALTER to the change's copies of a continuous
-// aggregate and of its table.
-func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schema.Object, rows *schema.Table, list []ast.Option, creating bool) error {
+// setRollupOptions applies the options of CREATE or ALTER to the change's copy of a continuous
+// aggregate, and to its table in b.altered.
+func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schema.Object, list []ast.Option, creating bool) error {
+	rows := b.altered.table
 	var ofTable []ast.Option
 	// A width depends on the unit, so the two are set together.
 	namesUnit := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == "time_unit" })
@@ -234,39 +249,38 @@ func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schem
 	if len(ofTable) == 0 {
 		return nil
 	}
-	return b.alterRollupTable(c, st, rows, &ast.AlterAction{Kind: "SET", Options: ofTable})
+	return b.alterTable(c, st, rows, &ast.AlterAction{Kind: "SET", Options: ofTable})
 }
 
-// alterRollupTable applies an action of ALTER TABLE to the change's copy of a continuous aggregate's table.
-func (b *binder) alterRollupTable(c *bound.Change, st *bound.Statement, rows *schema.Table, a *ast.AlterAction) error {
-	old := b.View().TableByID(rows.ID)
-	b.altered = &alterRows{old: old, table: rows}
-	if old == nil { // it is being created, and has no rows to rewrite
-		b.altered.old = rows.Clone()
-		return b.alterTable(c, st, rows, a)
-	}
-	if err := b.alterTable(c, st, rows, a); err != nil {
-		return err
-	}
-	return b.alterRows(c, b.altered)
+// rollupRowsOf begins to alter the table of the continuous aggregate o.
+func rollupRowsOf(c *bound.Change, o *schema.Object) *alterRows {
+	old := c.View.TableByID(o.Rollup().Rows)
+	return &alterRows{old: old, table: c.Table(old), values: map[schema.ColumnID]expr.Expr{}}
 }
 
 // alterRollup applies the actions of ALTER MATERIALIZED VIEW to a continuous aggregate.
 func (b *binder) alterRollup(c *bound.Change, st *bound.Statement, o *schema.Object, actions []ast.AlterAction) error {
-	view := c.Object(o)
-	rows := c.Table(b.View().TableByID(o.Rollup().Rows))
+	b.altered = rollupRowsOf(c, o)
+	return b.alterRollupWith(c, st, c.Object(o), actions)
+}
+
+// alterRollupWith is alterRollup for the change's copy of the view, whose table is in b.altered.
+func (b *binder) alterRollupWith(c *bound.Change, st *bound.Statement, view *schema.Object, actions []ast.AlterAction) error {
+	o, rows := b.View().ObjectByID(view.ID), b.altered.table
 	for i, a := range actions {
 		var err error
 		switch a.Kind {
 		case "SET":
-			err = b.setRollupOptions(c, st, view, rows, a.Options, false)
+			err = b.setRollupOptions(c, st, view, a.Options, false)
+		case "ADD COLUMN":
+			err = b.addRollupColumn(st, view, &a)
 		case "RESET":
 			others := slices.DeleteFunc(slices.Clone(a.Options), func(w ast.Option) bool { return timescaleOption(w.Name) == "materialized_only" })
 			if len(others) < len(a.Options) {
 				view.Rollup().MaterializedOnly = false
 			}
 			a.Options = others
-			err = b.alterRollupTable(c, st, rows, &a)
+			err = b.alterTable(c, st, rows, &a)
 		default:
 			err = b.alterOther(c, o, actions[i:i+1])
 		}
@@ -277,7 +291,7 @@ func (b *binder) alterRollup(c *bound.Change, st *bound.Statement, o *schema.Obj
 	nameRollupColumns(rows, view.View)
 	state := c.Table(b.View().TableByID(o.Rollup().State))
 	rows.Owner, state.Owner, state.History = view.Owner, view.Owner, rows.History
-	return nil
+	return b.alterRows(c, b.altered)
 }
 
 // indexRollup binds CREATE INDEX on a continuous aggregate. Scripts for TimescaleDB have such

@@ -28,8 +28,8 @@ func RollupOptions(o *schema.Object, rows, source *schema.Table) []string {
 // dumpedRollup returns the continuous aggregate that CREATE VIEW stands for, or nil for an ordinary
 // view. The catalogs list a continuous aggregate as a view, so that is how pg_dump writes it.
 func dumpedRollup(s *ast.CreateView) *ast.CreateMaterializedView {
-	m := &ast.CreateMaterializedView{Pos: s.Pos, Name: s.Name, Cols: s.Cols, Options: s.Options, Query: s.Query, Source: s.Source}
-	if s.Replace || s.Temp || s.Recursive || s.Check != "" || !isContinuous(m) {
+	m := &ast.CreateMaterializedView{Pos: s.Pos, Name: s.Name, Replace: s.Replace, Cols: s.Cols, Options: s.Options, Query: s.Query, Source: s.Source}
+	if s.Temp || s.Recursive || s.Check != "" || !isContinuous(m) {
 		return nil
 	}
 	return m

@@ -68,7 +68,7 @@ func (b *binder) createView(s *ast.CreateView) (*bound.Statement, error) {
 	switch {
 	case have.Rollup() != nil && s.Replace:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot replace the query of continuous aggregate \"%s\"", name).
-			WithHint("Drop the continuous aggregate and create it again.")
+			WithHint("Use CREATE OR REPLACE MATERIALIZED VIEW with the option timescaledb.continuous.")
 	case have != nil && s.Replace:
 		if err := b.CheckOwner("view", name, have.Owner); err != nil {
 			return nil, err

@@ -12,10 +12,11 @@ import (
 // ReadTargetOnce rewrites an UPDATE or DELETE so that it reads each row that it changes only once.
 // The scan of the target passes up the stored values from which old index entries are computed, and
 // a join of the target with rows that a subquery has locked in it becomes a Fetch of those rows.
+// It leaves a write alone whose rows come from a view or from several tables.
 func ReadTargetOnce(root logical.Node) logical.Node {
 	switch n := root.(type) {
 	case *logical.Update:
-		if n.Triggers.IsInstead() || n.Routing != nil {
+		if n.Triggers.IsInstead() || n.Routing != nil || n.Table.StoresRollup() && n.Old != nil {
 			return root
 		}
 		c := *n
@@ -29,7 +30,7 @@ func ReadTargetOnce(root logical.Node) logical.Node {
 		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime, n.Triggers != nil)
 		return &c
 	case *logical.Delete:
-		if n.Triggers.IsInstead() || n.Routing != nil {
+		if n.Triggers.IsInstead() || n.Routing != nil || n.Table.StoresRollup() && n.Old != nil {
 			return root
 		}
 		c := *n

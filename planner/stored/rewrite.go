@@ -222,17 +222,7 @@ func (u *Uses) printLiterals(c *Change) {
 // keepSourceNames gives the items of FROM aliases under which they and their columns keep their old
 // names. The rest of the text, with its subqueries and USING lists, can then stay as it is.
 func (u *Uses) keepSourceNames(c *Change) error {
-	named := map[string]bool{}
-	each(u.Tree, func(ref *ast.ColumnRef) {
-		if _, isParameter := u.Parameters[ref]; !isParameter {
-			named[*lastPart(ref.Parts)] = true
-		}
-	})
-	each(u.Tree, func(join *ast.JoinExpr) {
-		for _, name := range join.Using {
-			named[name] = true
-		}
-	})
+	named := u.columnNames()
 	for alias, s := range u.Sources {
 		if u.Text.Kind == Query && s.Access != nil {
 			continue // its reference has the old names
@@ -249,6 +239,22 @@ func (u *Uses) keepSourceNames(c *Change) error {
 		}
 	}
 	return nil
+}
+
+// columnNames returns the names by which the text refers to columns.
+func (u *Uses) columnNames() map[string]bool {
+	named := map[string]bool{}
+	each(u.Tree, func(ref *ast.ColumnRef) {
+		if _, isParameter := u.Parameters[ref]; !isParameter {
+			named[*lastPart(ref.Parts)] = true
+		}
+	})
+	each(u.Tree, func(join *ast.JoinExpr) {
+		for _, name := range join.Using {
+			named[name] = true
+		}
+	})
+	return named
 }
 
 // columnAliases returns the shortest list of aliases under which the columns of now have the names

@@ -41,6 +41,11 @@
 // Dropped slices are gone for older snapshots too. A read therefore also looks at the newest state,
 // and fails with 40001 (serialization_failure) if it would need their rows (read.go).
 //
+// # Changes
+//
+// A new query raises schema.Rollup.Revision, which outdates the state as TRUNCATE of the source does.
+// Frozen rows stay. Users change those with INSERT, UPDATE and DELETE, through a [Writer].
+//
 // # Format
 //
 // The state is a record (schema.AppendRecord) of version 1 whose body consists of uvarints: the

@@ -130,6 +130,10 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 		case locked:
 			err = s.update(ctx, o.ID, s.Workers, func(c *change) error { return c.freeze(ctx, d, own) })
 		case !own:
+			// An open transaction that changes the query is awaited now, while the writers of t go on.
+			if err = s.update(ctx, o.ID, 1, func(c *change) error { return c.holdQuery(ctx) }); err != nil {
+				break
+			}
 			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(d.times.hull()).intersect(r.buckets.inside(d.past)), t)
 		}
 		if err != nil && !errors.Is(err, errDropped) {
@@ -168,6 +172,11 @@ func (s *Service) invalidateJoiners(ctx context.Context, view *catalog.View, t *
 // freeze makes the stored rows final for the past times of a drop. If its table has the continuous
 // aggregate's own rows, they need no refresh: the frozen buckets will be empty.
 func (c *change) freeze(ctx context.Context, d *drop, own bool) error {
+	if !own { // otherwise the drop has that lock
+		if err := c.holdQuery(ctx); err != nil {
+			return err
+		}
+	}
 	c.dropping = d.table
 	align := c.buckets.covering
 	if own {

@@ -97,16 +97,21 @@ func (g *gate) load(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			l := limit{view: r.view, retainedFrom: math.MinInt64, startOffset: policy.StartOffset(r.rows)}
+			l := limit{view: r.view, retainedFrom: s.retainedFrom(r.rows), startOffset: policy.StartOffset(r.rows)}
 			l.frozen = frozen.aligned(func(x span) span { return span{places.Micros(x.from), places.Micros(x.to)} })
-			if r.rows.Retention != 0 && !r.rows.RetentionSuspended() {
-				l.retainedFrom = instantOf(r.rows, r.rows.RetainedFrom(s.Clock()))
-			}
 			known.list = append(known.list, l)
 		}
 		g.known.Store(known)
 		return nil
 	})
+}
+
+// retainedFrom returns where the retention of a table begins, in the µs by which slices count.
+func (s *Service) retainedFrom(t *schema.Table) int64 {
+	if t.Retention == 0 || t.RetentionSuspended() {
+		return math.MinInt64
+	}
+	return instantOf(t, t.RetainedFrom(s.Clock()))
 }
 
 // ignoring returns a continuous aggregate that would not count a new row, or nil.
@@ -129,13 +134,13 @@ func (g *gate) CheckInsert(ctx context.Context, us int64) error {
 		return err
 	}
 	if o := g.ignoring(us); o != nil {
-		return errLateRow(g.source, o)
+		return errLateRow(g.source.Name, o)
 	}
 	return nil
 }
 
-func errLateRow(source *schema.Table, o *schema.Object) error {
-	return sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" lies in a frozen bucket of continuous aggregate \"%s\"", source.Name, o.Name).
+func errLateRow(source string, o *schema.Object) error {
+	return sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" lies in a frozen bucket of continuous aggregate \"%s\"", source, o.Name).
 		WithDetail("The other rows of that bucket have been dropped, so it could not count this one.").
 		WithHint("To replace buckets, call refresh_continuous_aggregate for them with thaw => true, and load all their rows again. " +
 			"To load the remaining rows, run SET fasti.late_rows = 'discard'.")
@@ -157,7 +162,7 @@ func (s *Service) LateRows(ctx context.Context, t *schema.Table) (check func(us 
 		reload()
 		o := g.ignoring(us)
 		if o != nil && refusals[o] == nil {
-			refusals[o] = errLateRow(t, o)
+			refusals[o] = errLateRow(t.Name, o)
 		}
 		return refusals[o]
 	}, nil

@@ -22,6 +22,21 @@ func (c *change) lockTables(ctx context.Context) error {
 	return c.tx.LockTable(ctx, c.rows.Storage(), tablelock.RowExclusive, true)
 }
 
+// holdQuery keeps the query from being replaced. Readers could otherwise see the results of a new query in
+// buckets that are then frozen with those of the old one.
+func (c *change) holdQuery(ctx context.Context) error {
+	if err := c.tx.LockTable(ctx, c.rows.Storage(), tablelock.RowExclusive, true); err != nil {
+		return err
+	}
+	if err := c.service.DB.Sync(ctx); err != nil {
+		return err
+	}
+	if now := c.service.Catalog.View().ObjectByID(c.view.ID).Rollup(); now != nil && now.Revision != c.view.Rollup().Revision {
+		return txn.ErrConflict
+	}
+	return nil
+}
+
 // awaitDrop waits for a drop of the source's slices that is in progress. The drop may have left
 // buckets stale, which must not be computed from the rows that are about to go. A later drop conflicts
 // on the state's row, so the lock need not be kept.

@@ -58,18 +58,12 @@ func (s *Service) RestoreFrozen(ctx context.Context, tx *txn.Txn, view *catalog.
 		return sqlerr.New(sqlerr.InvalidParameterValue, "frozen range of continuous aggregate \"%s\" does not consist of whole buckets", r.view.Name)
 	}
 	// A COPY cannot be retried after a conflict, so it locks out the refreshes before it reads the
-	// states. It locks the rows first, as they do.
-	if err := tx.LockTable(ctx, r.rows.Storage(), tablelock.RowExclusive, true); err != nil {
+	// states.
+	if err := lockForWrite(ctx, tx, view, r.view); err != nil {
 		return err
 	}
-	if err := lockStates(ctx, tx, view, r.view); err != nil {
-		return err
-	}
-	if err := tx.Statement(ctx); err != nil {
-		return err
-	}
-	c := &change{rollup: r, snapshot: snapshot{s, tx, view, 1}}
-	if c.now, _, err = c.stateNow(ctx, r); err != nil {
+	c, err := Writer{s, tx, view}.begin(ctx, f.Rollup)
+	if err != nil {
 		return err
 	}
 	c.now.frozen = c.now.frozen.union(times)
@@ -79,11 +73,15 @@ func (s *Service) RestoreFrozen(ctx context.Context, tx *txn.Txn, view *catalog.
 	if err := c.restampDependents(ctx, r, times); err != nil {
 		return err
 	}
-	remove, err := c.plan("DELETE FROM %s WHERE %s BETWEEN $1 AND $2", nameOf(r.rows), lex.QuoteIdent(r.rows.Columns[r.rows.Time].Name))
-	if err != nil {
+	return c.removeRows(ctx, spans{times})
+}
+
+// lockForWrite keeps the refreshes of o, and of the levels above it, out. It locks the rows first, as they do.
+func lockForWrite(ctx context.Context, tx *txn.Txn, view *catalog.View, o *schema.Object) error {
+	if err := tx.LockTable(ctx, view.TableByID(o.Rollup().Rows).Storage(), tablelock.RowExclusive, true); err != nil {
 		return err
 	}
-	return c.run(ctx, remove, vector.IntDatum(f.From), vector.IntDatum(f.To))
+	return lockStates(ctx, tx, view, o)
 }
 
 // lockStates locks the state of the continuous aggregate o, and of those built on it, against writers.
@@ -122,10 +120,7 @@ func (s *Service) Resume(ctx context.Context, tx *txn.Txn, view *catalog.View, i
 	if err != nil {
 		return err
 	}
-	past := r.buckets.all
-	if !r.source.UnitUnknown {
-		past = r.buckets.inside(timesOf(r.source, math.MinInt64, instantOf(r.source, s.Clock().UnixMicro())))
-	}
+	past := c.past()
 	c.now = state{at: tx.ReadTS(), inputs: r.inputs(), frozen: stored.frozen}
 	for _, gap := range gaps {
 		whole := spans{}.union(r.buckets.inside(gap).intersect(past)).minus(stored.frozen)
@@ -145,6 +140,14 @@ func (s *Service) Resume(ctx context.Context, tx *txn.Txn, view *catalog.View, i
 		}
 	}
 	return c.writeState(ctx, r, &c.now)
+}
+
+// past returns the buckets that have ended, or all if the source does not go by the clock.
+func (c *change) past() span {
+	if c.source.UnitUnknown {
+		return c.buckets.all
+	}
+	return c.buckets.inside(timesOf(c.source, math.MinInt64, instantOf(c.source, c.service.Clock().UnixMicro())))
 }
 
 // gapsOfSource returns the times at which the relation that the query divides into buckets has no rows, and

@@ -65,6 +65,14 @@ func (r *rollup) inputs() (ids []schema.TableID) {
 		}
 		ids = append(ids, t.Storage())
 	}
+	// Revisions only rise, so their sum changes with the query of any level.
+	var revisions uint32
+	for _, l := range r.levels {
+		revisions += l.view.Rollup().Revision
+	}
+	if revisions > 0 {
+		ids = append(ids, 0, schema.TableID(revisions))
+	}
 	return ids
 }
 

@@ -160,20 +160,30 @@ func (c *change) save(ctx context.Context, stale spans) error {
 	if err := c.writeState(ctx, c.rollup, &c.now); err != nil || len(stale) == 0 {
 		return err
 	}
-	bucket := lex.QuoteIdent(c.rows.Columns[c.rows.Time].Name)
-	remove, err := c.plan("DELETE FROM %s WHERE %s BETWEEN $1 AND $2", nameOf(c.rows), bucket)
-	if err != nil {
-		return err
-	}
 	insert, err := planner.PlanRollupRefresh(c.view, c.dropping, c.planOptions())
 	if err != nil {
 		return err
 	}
-	for _, s := range stale {
-		for _, plan := range []physical.Node{remove, insert} {
-			if err := c.run(ctx, plan, vector.IntDatum(s.from), vector.IntDatum(s.to)); err != nil {
-				return err
-			}
+	if err := c.removeRows(ctx, stale); err != nil {
+		return err
+	}
+	return c.runOver(ctx, insert, stale)
+}
+
+// removeRows deletes the stored rows of some buckets.
+func (c *change) removeRows(ctx context.Context, times spans) error {
+	plan, err := c.plan("DELETE FROM %s WHERE %s BETWEEN $1 AND $2", nameOf(c.rows), lex.QuoteIdent(c.rows.Columns[c.rows.Time].Name))
+	if err != nil {
+		return err
+	}
+	return c.runOver(ctx, plan, times)
+}
+
+// runOver runs a statement for each span, whose ends are $1 and $2.
+func (c *change) runOver(ctx context.Context, plan physical.Node, times spans) error {
+	for _, s := range times {
+		if err := c.run(ctx, plan, vector.IntDatum(s.from), vector.IntDatum(s.to)); err != nil {
+			return err
 		}
 	}
 	return nil

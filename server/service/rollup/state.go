@@ -15,6 +15,7 @@ type state struct {
 	at      schema.Timestamp
 	current spans
 	// inputs are the storage IDs that the query's tables had then. TRUNCATE and rewrites change them.
+	// If a query has been replaced, a 0 and the sum of the levels' revisions follow.
 	inputs []schema.TableID
 	// frozen holds the times whose stored rows are final, because slices have been dropped there.
 	frozen spans

@@ -55,7 +55,9 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	if p.DDL {
 		env.Catalog = definitions{runner: r, tag: p.Tag}
 	}
-	if how.ReplaceTxn != nil {
+	if p.WrittenRollups != nil {
+		e.statement, env.Txn = nil, rollupTxn{o.txn, r} // the operators are tied to this session
+	} else if how.ReplaceTxn != nil {
 		env.Txn = how.ReplaceTxn.Replace(o.txn)
 	} else if o.load = newQueryLoad(r, e.Plan); o.load != nil {
 		env.Txn = o.load.Replace(o.txn)

@@ -294,7 +294,7 @@ func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool
 		return table, true
 	}
 	if namespace == schema.RollupNamespace {
-		return nil, false // only server/service/rollup writes these tables
+		return nil, false // users reach these tables only through their views
 	}
 	table = t.view.Table(namespace, name)
 	newer := func(x schema.Index) bool { return x.State == schema.IndexReady && x.Since > t.at }

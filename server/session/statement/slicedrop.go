@@ -225,7 +225,7 @@ func (r *Runner) removeSlices(ctx context.Context, x *txn.Txn, d pendingDrop) er
 	defer cancel()
 	since := d.selected
 	if d.table.RollupID() != 0 || d.table.Temporary != 0 {
-		since = 0 // no other client writes such a table
+		since = 0 // refreshes do not count, and no other client writes a temporary table
 	}
 	for {
 		_, err := x.DropSlices(ctx, d.table.ID, r.Engine.Catalog.Table, d.from, d.before, since)

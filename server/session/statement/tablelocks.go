@@ -54,6 +54,9 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 	if p.Plan == nil || !p.Writes && p.Locks == "" || p.Explain != nil && !p.Explain.Analyze || r.IsReadOnly() {
 		return nil
 	}
+	if err := r.lockRollups(ctx, p); err != nil {
+		return err
+	}
 	if p.targets == nil {
 		p.targets = appendTargets([]target{}, p.Plan)
 	}

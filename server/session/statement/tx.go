@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/server/service/backup"
 	"github.com/dejaq/fasti/server/service/kept"
 	"github.com/dejaq/fasti/server/service/notify"
+	"github.com/dejaq/fasti/server/service/rollup"
 	"github.com/dejaq/fasti/server/service/statistics"
 	"github.com/dejaq/fasti/server/session/foreignkey"
 	"github.com/dejaq/fasti/server/session/quota"
@@ -87,6 +88,8 @@ type transaction struct {
 	points     []savepoint
 	// drops are the slices that the commit will remove.
 	drops []pendingDrop
+	// claims are the buckets of continuous aggregates that its inserts have frozen.
+	claims rollup.Claims
 	// endings are the storages that the commit may keep.
 	endings kept.Endings
 	backup  BackupState
@@ -290,6 +293,9 @@ func (r *Runner) EndImplicit(ctx context.Context, failed bool) (err error) {
 // Commit commits what is open; after an error it is rolled back.
 func (r *Runner) Commit(ctx context.Context) error {
 	err := r.triggers.FireDeferred(ctx, true) // first, because their functions may change s.tx
+	if err == nil {
+		err = r.confirmClaims(ctx)
+	}
 	t := r.tx
 	if err == nil {
 		err = r.foreign.CheckAtCommit(ctx)

@@ -6,6 +6,7 @@ type CreateMaterializedView struct {
 	Pos         int
 	Name        Name
 	IfNotExists bool
+	Replace     bool // OR REPLACE, which only a continuous aggregate takes
 	Cols        []string
 	Options     []Option // WITH (…)
 	Query       Query

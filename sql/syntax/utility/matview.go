@@ -6,9 +6,9 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
-// createMaterializedView reads what follows CREATE [UNLOGGED] MATERIALIZED VIEW.
-func (p *parser) createMaterializedView(pos int, unlogged bool) ast.Stmt {
-	s := &ast.CreateMaterializedView{Pos: pos, IfNotExists: p.ifNotExists(), Name: p.name()}
+// createMaterializedView reads what follows CREATE [OR REPLACE] [UNLOGGED] MATERIALIZED VIEW.
+func (p *parser) createMaterializedView(pos int, unlogged, replace bool) ast.Stmt {
+	s := &ast.CreateMaterializedView{Pos: pos, Replace: replace, IfNotExists: !replace && p.ifNotExists(), Name: p.name()}
 	if p.Is(lex.LParen) {
 		s.Cols = plain(p.columns())
 	}

@@ -53,6 +53,8 @@ func (p *parser) createObject(pos int) ast.Stmt {
 	s.Temp = p.AcceptWord(lex.KwTemporary) || p.AcceptWord(lex.KwTemp)
 	s.Recursive = p.AcceptWord(lex.KwRecursive)
 	switch {
+	case s.Replace && !s.Temp && !s.Recursive && p.AcceptWord(lex.KwMaterialized, lex.KwView):
+		return p.createMaterializedView(pos, unlogged, true)
 	case s.Replace || s.Recursive:
 	case !s.Temp && !unlogged && p.AcceptWord(lex.KwType):
 		return p.createType(pos)
@@ -61,7 +63,7 @@ func (p *parser) createObject(pos int) ast.Stmt {
 	case s.Temp && p.IsWord(lex.KwMaterialized):
 		p.Fail()
 	case p.AcceptWord(lex.KwMaterialized, lex.KwView):
-		return p.createMaterializedView(pos, unlogged)
+		return p.createMaterializedView(pos, unlogged, false)
 	case p.AcceptWord(lex.KwSequence):
 		return p.createSequence(&ast.CreateSequence{Pos: pos, Temp: s.Temp, Unlogged: unlogged})
 	}
