@@ -76,7 +76,8 @@
 //   - S8: a row that a serializable transaction has read, or found missing, does not change before
 //     that transaction commits its writes (I15).
 //
-// Five more rules have scenarios or worlds of their own (sickness_test.go, moves_test.go, queue_test.go, merges_test.go):
+// Six more rules have scenarios or worlds of their own (sickness_test.go, moves_test.go, queue_test.go, merges_test.go,
+// clocks_test.go):
 //
 //   - S9: no damaged replica is dropped before a sound copy has been read.
 //   - S10: a snapshot that was taken without an overdue decision is not used for that decision's tables.
@@ -85,6 +86,8 @@
 //     to their journals. TestQueues runs more such worlds with -queues.
 //   - S13: while shards merge and close, each key has one row with all acknowledged writes, its entries
 //     match, and no spare copy stays. TestLedgers runs more such worlds with -ledgers.
+//   - S14: when wall clocks jump in either direction, timestamps keep the pace of real time, writes go on,
+//     and a date keeps its timestamp or has none.
 //
 // rescue_test.go checks G1 to G7 of package rescue, in worlds of five to seven nodes. feeds_test.go checks
 // F1 to F5 of package feed, and runs more worlds with -feeds. lists_test.go checks L5 of package packedindex.

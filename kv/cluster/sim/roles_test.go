@@ -131,7 +131,7 @@ func (r *roles) start(clock func() time.Time) {
 	b := r.b
 	r.router = route.New(route.Options{Host: b.host, Self: b.id, Mux: &b.mux, Network: peers{link{r.w.net, b}}, Replicas: r.nodesOf, Banned: r.registry.Banned})
 	r.oracle = r.router.NewOracle(route.OracleOptions{
-		Clock: clock, Revision: r.store.Revision, IsAlive: liveness.IsAlive(r.registry),
+		Clock: clock, Timeline: r.w.timeline(), Revision: r.store.Revision, IsAlive: liveness.IsAlive(r.registry),
 		Seen: func() int64 { return max(r.catalog.View().DefinitionsRev(), r.registry.View().ChangedRev()) },
 	})
 	r.judge = liveness.New(liveness.Options{

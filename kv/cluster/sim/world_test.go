@@ -83,6 +83,8 @@ type world struct {
 	queues bool
 	// inOneGroup gives the table a single shard, so that statements which read it can be provisional.
 	inOneGroup bool
+	// offsets has what the oracles have saved about the jumps of clocks (clocks_test.go).
+	offsets atomic.Value
 
 	// stageHook, if set, is called between the steps of each move.
 	stageHook atomic.Pointer[func(move.Stage)]
@@ -104,6 +106,8 @@ type node struct {
 	id schema.NodeID
 	// lost is set when the cluster gives the node up.
 	lost bool
+	// stepped is the duration by which its wall clock has been set forward or back.
+	stepped atomic.Int64
 
 	mu    sync.Mutex
 	disk  *store.CrashableFS
@@ -249,14 +253,18 @@ func (w *world) openBoot(n *node) *boot {
 	b.host, err = replica.Open(o)
 	require.NoError(w.t, err)
 	b.host.Rows().AllowJournals(func(schema.TableID) bool { return !w.packs })
-	clock := func() time.Time { return time.Now().Add(-time.Duration(n.id) * time.Second) } // no clock is right
 	if w.meta != nil {
-		b.roles.start(clock)
+		b.roles.start(n.clock)
 	} else {
-		b.tso = tso.New(b.host.Group(schema.SystemGroup), clock)
+		b.tso = tso.New(b.host.Group(schema.SystemGroup), n.clock)
 		b.host.SetOracle(oracle{w})
 	}
 	return b
+}
+
+// clock is the node's wall clock. None is right.
+func (n *node) clock() time.Time {
+	return time.Now().Add(time.Duration(n.stepped.Load()) - time.Duration(n.id)*time.Second)
 }
 
 // leads returns the replica of a group if it serves here, and otherwise nil.
