@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"runtime"
 	"slices"
 	"testing"
 
@@ -104,4 +105,45 @@ func TestLoadStaysPacked(t *testing.T) {
 		require.Empty(t, scan(t, tx, read.Spec{Table: tbl, Lo: 5e6, Hi: 6e6}))
 	}
 	require.Zero(t, e.db.buffers.Space.Used())
+}
+
+// Taking the first row of a queue allocates about as much after thousands of own deletions as after a few, in
+// either order and in none.
+func TestPoppingInOneTransaction(t *testing.T) {
+	const rounds, measured = 3000, 200
+	e := newEnv(t, nil)
+	for _, order := range []read.Order{{By: read.KeyOrder, Wanted: 1}, {By: read.KeyOrder, Desc: true, Wanted: 1}, {Wanted: 1}} {
+		tbl := e.table(func(t *schema.Table) { t.Time, t.Width, t.Key = -1, 0, []int{1} })
+		var rows []row
+		for i := range int64(rounds) {
+			rows = append(rows, row{0, i, "a", i})
+		}
+		e.insert(tbl, rows...)
+		tx := e.begin(ReadCommitted)
+		pop := func(n int) uint64 {
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			for range n {
+				require.NoError(t, tx.Statement(bg))
+				sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{read.Locator}, Order: order})
+				require.NoError(t, err)
+				r, err := sc.Open()
+				require.NoError(t, err)
+				m, err := r.Next()
+				require.NoError(t, err)
+				locator := vector.Vector{Kind: vector.Bytes}
+				require.NoError(t, m.Decode(0, 0, 1, &locator))
+				require.NoError(t, tx.Delete(bg, tbl, &locator, vector.Rows{N: 1}, nil))
+				require.NoError(t, r.Close())
+				require.NoError(t, sc.Close())
+			}
+			runtime.ReadMemStats(&after)
+			return after.TotalAlloc - before.TotalAlloc
+		}
+		early := pop(measured)
+		pop(rounds - 2*measured)
+		require.Less(t, pop(measured), 4*early, "%+v", order)
+		require.NoError(t, tx.Commit(bg))
+		require.Empty(t, e.all(tbl))
+	}
 }

@@ -20,6 +20,22 @@ type View struct {
 // Runs returns how many runs a search visits. It is 0 only if the view has no writes.
 func (v View) Runs() int { return len(v.spans) }
 
+// End returns the position up to which the view has all writes.
+func (v View) End() Position {
+	if len(v.spans) == 0 {
+		return oldest
+	}
+	return min(v.spans[len(v.spans)-1].last, v.at)
+}
+
+// Since returns a view that has every key which was written after a position. It may have others too.
+func (v View) Since(at Position) View {
+	for len(v.spans) > 0 && min(v.spans[0].last, v.at) <= at {
+		v.spans = v.spans[1:]
+	}
+	return v
+}
+
 func (v View) cursor(s span) cursor { return cursor{run: s.run, limit: min(s.last, v.at)} }
 
 // Get returns the value of a key, which is empty if the key was deleted.

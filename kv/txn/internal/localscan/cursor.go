@@ -46,23 +46,33 @@ func (s *Scan) newCursor(needsRowKeys bool) (cursor, error) {
 	case s.index.index.Inverted:
 		return &termReader{scan: s}, nil
 	}
-	stored, err := s.newEntryScanner()
+	filter := newEntryFilter(s)
+	entries, err := s.newKeyScanner(filter, needsRowKeys)
 	if err != nil {
 		return nil, err
-	}
-	filter := newEntryFilter(s)
-	stored.FilterTails(filter.tailFilter())
-	entries := keyScanner(stored)
-	if x := s.index.index.Index; packedindex.CanPack(s.spec.Table, x) {
-		all := packedindex.NewScanner(s.ctx, packedindex.Index{Table: s.spec.Table, Index: x, View: s.snap, At: s.at, Codec: s.codec}, stored)
-		all.Host, all.IsMerging, entries = s.env.Host, s.spec.Order.Merges(), all
-		all.Consumed = &s.env.consumed
-		all.WantsOnlyValues = !needsRowKeys && filter == nil && !all.IsMerging
 	}
 	if s.spec.Order.Merges() {
 		return new(newMerge(s, entries, filter)), nil
 	}
 	return &rangeCursor{s, entries, filter}, nil
+}
+
+// newKeyScanner returns a scanner of the stored and the packed entries of the scan's index. It may leave
+// out those that fail the filter, which may be nil.
+func (s *Scan) newKeyScanner(filter *entryFilter, needsRowKeys bool) (keyScanner, error) {
+	stored, err := s.newEntryScanner()
+	if err != nil {
+		return nil, err
+	}
+	stored.FilterTails(filter.tailFilter())
+	x := s.index.index.Index
+	if !packedindex.CanPack(s.spec.Table, x) {
+		return stored, nil
+	}
+	all := packedindex.NewScanner(s.ctx, packedindex.Index{Table: s.spec.Table, Index: x, View: s.snap, At: s.at, Codec: s.codec}, stored)
+	all.Host, all.IsMerging, all.Consumed = s.env.Host, s.spec.Order.Merges(), &s.env.consumed
+	all.WantsOnlyValues = !needsRowKeys && filter == nil && !all.IsMerging
+	return all, nil
 }
 
 func (s *Scan) newEntryScanner() (*mvcc.Scanner, error) {

@@ -121,8 +121,16 @@ func (m *merge) seek(units []read.Unit) error {
 			return err
 		}
 		s := stream{from: u.From, to: u.To, own: newer, older: own[u.Group], skip: u.Skip, want: first, skips: max(firstSkips/len(units), 2), isWaiting: u.IsTight}
-		s.isPacked = !m.entries && sc.codec.Packs() && sc.codec.PacksIn(u.First)
-		if s.isWaiting {
+		if ok, err := sc.beginsWithDeletion(s.older, u, m.desc); err != nil {
+			return err
+		} else if ok {
+			rest, err := sc.skipCleared(s.older, newer, u, m.desc)
+			if err != nil {
+				return err
+			}
+			s.from, s.to, s.isWaiting = rest.From, rest.To, false
+		}
+		if s.isPacked = m.isPacked(u); s.isWaiting {
 			sc.begun.Add(-1)
 		} else {
 			if err := m.read(&s); err != nil {
@@ -142,6 +150,11 @@ func (m *merge) seek(units []read.Unit) error {
 		return nil
 	}
 	return m.settle()
+}
+
+// isPacked reports whether some rows that the merge reads in a unit may be in parts.
+func (m *merge) isPacked(u *read.Unit) bool {
+	return !m.entries && m.scan.codec.Packs() && m.scan.codec.PacksIn(u.First)
 }
 
 // most returns how many keys a stream may read at a time.

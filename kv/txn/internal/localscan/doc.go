@@ -21,6 +21,11 @@
 // several ranges, or intersects the terms of an inverted index. Package packedindex supplies the entries of
 // the shards that store a position list instead.
 //
+// # The transaction's own writes
+//
+// A source lays them over the stored rows. In a long transaction, a scan for a few rows skips the keys that earlier
+// statements have deleted (cleared.go), and a scan of some series reads only their inserts (source_columns.go).
+//
 // # Point lookups
 //
 // A scan for a complete primary key looks the row up when it opens: first in the transaction's own

@@ -4,6 +4,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -21,6 +22,20 @@ type versionSource struct {
 	group schema.GroupID
 	// size is the limit of the last morsel, if the scan's caller wants few rows.
 	size int
+	// rest is what is left of a unit that is read in steps.
+	rest steps
+	// inserted has the rows that Begin has left out of its result, or is nil.
+	inserted *writebuf.SeriesRows
+}
+
+// steps is a unit for which the transaction's writes are copied a few at a time, so that a caller that stops early
+// does not pay for all of them. from is nil at the end.
+type steps struct {
+	from, to []byte
+	own      *writebuf.View
+	newer    *mvcc.Overlay
+	// writes is how many the next step takes.
+	writes int
 }
 
 // morselGrowth is the factor by which morsels grow while a caller that wanted few rows goes on reading.
@@ -43,24 +58,68 @@ func (v *versionSource) Close() error {
 func (v *versionSource) String() string { return "versions" }
 
 func (v *versionSource) Seek(units []read.Unit) error {
-	v.pending, v.inRange, v.isInOrigin = units, false, true
+	v.pending, v.inRange, v.isInOrigin, v.rest = units, false, true, steps{}
 	if ranges := units[0].Ranges; ranges != nil {
 		v.pending, v.isInOrigin = ranges, false
 	}
 	return nil
 }
 
-func (v *versionSource) ownWrites(u *read.Unit) (*mvcc.Overlay, error) {
-	return v.scan.own[u.Group].Overlay(&v.scan.cache, v.scan.snap, u)
+// seekNext moves the scanner to the next step or unit.
+func (v *versionSource) seekNext() error {
+	if v.rest.from != nil {
+		return v.seekStep()
+	}
+	s, u := v.scan, &v.pending[0]
+	own := s.own[u.Group]
+	if v.pending, v.group = v.pending[1:], u.Group; u.Point {
+		v.group = 0
+	}
+	if ok, err := s.beginsWithDeletion(own, u, false); err != nil {
+		return err
+	} else if ok {
+		return v.beginSteps(own, u)
+	}
+	writes, err := own.Overlay(&s.cache, s.snap, u)
+	if err != nil {
+		return err
+	}
+	if v.inRange = true; u.Point {
+		v.scanner.SeekKey(u.From[:len(u.From)-1], writes)
+	} else {
+		v.scanner.Seek(u.From, u.To, writes)
+	}
+	return nil
 }
 
-func (v *versionSource) seekRange(u *read.Unit, own *mvcc.Overlay) {
-	if v.inRange, v.group = true, 0; u.Point {
-		v.scanner.SeekKey(u.From[:len(u.From)-1], own)
-	} else {
-		v.group = u.Group
-		v.scanner.Seek(u.From, u.To, own)
+// beginSteps starts on a unit behind the rows that the transaction has deleted.
+func (v *versionSource) beginSteps(own *writebuf.View, u *read.Unit) error {
+	s := v.scan
+	newer, err := own.Newer(&s.cache, s.snap, u)
+	if err != nil {
+		return err
 	}
+	rest, err := s.skipCleared(own, newer, u, false)
+	if err != nil || rest.IsEmpty() {
+		return err
+	}
+	v.rest = steps{from: rest.From, to: rest.To, own: own, newer: newer, writes: s.spec.Order.Wanted}
+	return v.seekStep()
+}
+
+func (v *versionSource) seekStep() error {
+	r := &v.rest
+	older, stop, err := r.own.Indexed(r.from, r.to, false, r.writes)
+	if err != nil {
+		return err
+	}
+	to := r.to
+	if stop != nil {
+		to = stop
+	}
+	v.scanner.Seek(r.from, to, r.newer.Within(r.from, to).Over(older))
+	v.inRange, r.from, r.writes = true, stop, min(morselGrowth*r.writes, vector.MaxRows)
+	return nil
 }
 
 func (v *versionSource) Next() (_ read.Morsel, err error) {
@@ -71,14 +130,12 @@ func (v *versionSource) Next() (_ read.Morsel, err error) {
 		v.size = min(max(wanted, morselGrowth*v.size), vector.MaxRows)
 		rows.Limit(v.size)
 	}
-	for v.inRange || len(v.pending) > 0 {
+	for v.inRange || v.rest.from != nil || len(v.pending) > 0 {
 		if !v.inRange {
-			own, err := v.ownWrites(&v.pending[0])
-			if err != nil {
+			if err := v.seekNext(); err != nil {
 				return nil, err
 			}
-			v.seekRange(&v.pending[0], own)
-			v.pending = v.pending[1:]
+			continue
 		}
 		// The scanner stops within a range when the morsel is full.
 		if v.inRange, err = v.scanner.Fill(rows); err != nil || v.inRange && rows.Rows() > 0 {

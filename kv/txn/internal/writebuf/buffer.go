@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/store"
-	"github.com/dejaq/fasti/kv/storage/writeindex"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -74,7 +73,7 @@ type Buffer struct {
 	Seen   Position
 	sorted map[schema.TableID]*sortedWrites
 	// indexed replaces the chunks at a site that keeps an index of the writes.
-	indexed *writeindex.View
+	indexed *indexedWrites
 	// Reserved means that the group may have reserved room for the transaction's rows.
 	Reserved bool
 

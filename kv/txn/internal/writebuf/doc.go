@@ -8,7 +8,8 @@
 // A savepoint records a Position in each buffer. So does the start of a statement, because a
 // statement sees only what was written before it began. A View has those writes for one table, and
 // scans overlay it on the stored rows. After several scans have read the chunks, the buffer indexes
-// them (sorted.go). The indexes of all transactions share Env.Space.
+// them (sorted.go). The indexes of all transactions share Env.Space. An index also finds the rows of
+// one series (series.go), and remembers the ranges that its deletions have emptied (cleared.go).
 //
 // A scan on another node needs the writes too. Set.Encode sends them, and Received holds them on
 // that node, which is called a site (send.go, site_index.go).

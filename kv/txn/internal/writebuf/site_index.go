@@ -143,13 +143,13 @@ func (in *Received) applyIndexUpdate(ctx context.Context, u *indexUpdate) error 
 		return ErrNoSiteIndex
 	}
 	buf := in.set.Add(in.router.Group(u.group), false)
-	x.index.Truncate(u.from.inIndex())
+	x.truncate(u.from)
 	if err := x.addExtents(ctx, &View{buffer: buf, codec: in.table.Codec, extents: u.extents, walked: &x.walked}); err != nil {
 		// The disk may be full, for example. The scan can still succeed without an index.
 		return cmp.Or(context.Cause(ctx), fmt.Errorf("%w: %s", ErrNoSiteIndex, err.Error()))
 	}
 	x.updates++
-	buf.indexed = new(x.index.View(u.seen.inIndex()))
+	buf.indexed = new(x.view(u.seen))
 	return nil
 }
 

@@ -28,6 +28,26 @@ type sortedWrites struct {
 	walked atomic.Int64
 	// sent describes the index that a site keeps of the same writes.
 	sent sentWrites
+	// order is the zero value unless the index also has all its rows by series.
+	order   seriesOrder
+	cleared clearedRanges
+}
+
+// indexedWrites is what one statement sees of a sortedWrites.
+type indexedWrites struct {
+	older   writeindex.View
+	order   seriesOrder
+	cleared *clearedRanges
+}
+
+func (s *sortedWrites) view(seen Position) indexedWrites {
+	return indexedWrites{s.index.View(seen.inIndex()), s.order, &s.cleared}
+}
+
+// truncate forgets the writes after a position.
+func (s *sortedWrites) truncate(at Position) {
+	s.index.Truncate(at.inIndex())
+	s.cleared.truncate(at.inIndex())
 }
 
 func (buf *Buffer) sortedOf(id schema.TableID) *sortedWrites {
@@ -91,11 +111,21 @@ func (s *sortedWrites) extend(ctx context.Context, v *View) error {
 }
 
 func (s *sortedWrites) addExtents(ctx context.Context, v *View) error {
+	// The table may have got another order meanwhile, in which the index lacks its earlier rows.
+	if order := seriesOrderOf(v.codec); s.index.View(math.MaxUint64).Runs() == 0 {
+		s.order = order
+	} else if order != s.order {
+		s.order = seriesOrder{}
+	}
 	for i := range v.extents {
 		p := &v.extents[i]
 		var addErr error
 		err := v.walk(p, nil, nil, leastShard, greatestShard, func(key []byte, it *mvcc.Writes) bool {
-			addErr = s.index.Add(ctx, key, it.Write.Value, Position{p.number, p.omitted + it.Offset()}.inIndex())
+			at := Position{p.number, p.omitted + it.Offset()}.inIndex()
+			addErr = s.index.Add(ctx, key, it.Write.Value, at)
+			if addErr == nil && s.order != (seriesOrder{}) && !it.Write.Index {
+				addErr = s.addToSeries(ctx, v.codec, key, &it.Write, at)
+			}
 			return addErr == nil
 		})
 		if err := cmp.Or(err, addErr); err != nil {
@@ -113,7 +143,7 @@ func (buf *Buffer) unsort(at Position) {
 		}
 		if s.end.after(at) {
 			s.end = at
-			s.index.Truncate(at.inIndex())
+			s.truncate(at)
 		}
 	}
 }

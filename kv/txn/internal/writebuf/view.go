@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/store"
-	"github.com/dejaq/fasti/kv/storage/writeindex"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -75,10 +74,10 @@ type View struct {
 	// codec is the unpacker of the table as the transaction has written it last.
 	codec *mvcc.Codec
 	// index means that only index entries are wanted.
-	index   bool
-	older   writeindex.View // the older writes
-	extents []extent        // the newer ones
-	walked  *atomic.Int64   // sortedWrites.walked
+	index bool
+	indexedWrites
+	extents []extent      // the newer writes
+	walked  *atomic.Int64 // sortedWrites.walked
 }
 
 // extent is the range of a chunk that a statement sees and the index lacks.
@@ -134,7 +133,7 @@ func (buf *Buffer) EachRowAfter(from Position, tbl Table, f func(locator, value 
 func (buf *Buffer) view(ctx context.Context, tbl Table) (*View, error) {
 	id, codec := tbl.Storage, tbl.Codec
 	if buf.indexed != nil {
-		return &View{buffer: buf, codec: codec, older: *buf.indexed}, nil
+		return &View{buffer: buf, codec: codec, indexedWrites: *buf.indexed}, nil
 	}
 	s := buf.sortedOf(id)
 	extents, err := buf.extentsAfter(s.end, id)
@@ -150,7 +149,7 @@ func (buf *Buffer) view(ctx context.Context, tbl Table) (*View, error) {
 			}
 		}
 	}
-	v.older = s.index.View(buf.Seen.inIndex())
+	v.indexedWrites = s.view(buf.Seen)
 	return v, nil
 }
 
