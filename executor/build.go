@@ -104,8 +104,9 @@ type builder struct {
 	test *subqueryTest
 	// fetch is the Fetch that was built last.
 	fetch *write.Fetch
-	// pace is set while the builder makes the scan that a Choose starts early.
-	pace scan.Pace
+	// pace is set while the builder makes the branch that a Choose starts early. Only the driving scan reports to it.
+	pace    scan.Pace
+	driving *physical.Scan
 	// resizeProbe is set while the builder makes a probe of such a Choose.
 	resizeProbe op.Resizer
 	// floors come from the merge joins above the scans.
@@ -696,7 +697,11 @@ func (b *builder) scan(n *physical.Scan) (op.Operator, error) {
 	}
 	s, err := scan.New(source, true)
 	if err == nil {
-		s.Steer(b.pace, b.floors[n])
+		var pace scan.Pace
+		if n == b.driving {
+			pace = b.pace
+		}
+		s.Steer(pace, b.floors[n])
 		if n.Order.Skip > 0 && physical.VisitsEach(n.IndexSpans) {
 			return &dueOrder{Scan: s, node: n, store: b.env.Txn}, nil
 		}

@@ -51,7 +51,8 @@ func (c *choice) startEarly() (err error) {
 	}
 	if !op.CanReuse(e.scan) {
 		b := c.builder.alone()
-		b.pace = c.pace
+		b.serial, b.missing = c.builder.serial, c.builder.missing
+		b.pace, b.driving = c.pace, drivingScan(branch)
 		if e.scan, err = b.build(branch); err != nil {
 			return err
 		}
@@ -60,12 +61,20 @@ func (c *choice) startEarly() (err error) {
 	return c.running.Open(c.q)
 }
 
+// drivingScan returns the ordered scan in a branch, or nil. Its other scans serve joins, and may be long.
+func drivingScan(n physical.Node) *physical.Scan {
+	if s, ok := n.(*physical.Scan); ok {
+		return s
+	}
+	if in := n.Inputs(); len(in) > 0 {
+		return drivingScan(in[0])
+	}
+	return nil
+}
+
 // firstBatch returns the size of the first batch of the ordered scan in a branch.
 func (c *choice) firstBatch(n physical.Node) int {
-	s, ok := n.(*physical.Scan)
-	if !ok {
-		return c.firstBatch(n.Inputs()[0])
-	}
+	s := drivingScan(n)
 	if resize := c.builder.firstRowsOf(s); resize != nil {
 		return resize(c.q, s.Order.Wanted)
 	}
@@ -80,7 +89,7 @@ func (c *choice) pace(examined int) error {
 			return err
 		}
 	} else if examined >= n.Most {
-		c.taken = n.Branches[0]
+		c.taken = n.Branches[1-n.Otherwise]
 	}
 	// The early scan has to filter its rows on this node. In a cluster, it gives way to one that the sites can run.
 	if c.taken == nil || c.taken == n.Branches[n.Otherwise] && c.builder.env.Pushdown == nil {

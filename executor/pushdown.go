@@ -33,7 +33,7 @@ type placement struct {
 // split returns how the plan n could run at the sites, or nil.
 func (b *builder) split(n physical.Node) *fragment.Split {
 	switch {
-	case b.env.Pushdown == nil || b.pace != nil || b.env.analysis.ForbidsReadAhead(n):
+	case b.env.Pushdown == nil || b.driving != nil && drivingScan(n) == b.driving || b.env.analysis.ForbidsReadAhead(n):
 		return nil
 	case b.placed == nil:
 		return fragment.Find(n, nil)

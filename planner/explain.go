@@ -132,9 +132,13 @@ func Explain(plan physical.Node, o ExplainOptions) ([]string, error) {
 // scans counts the tables of a plan.
 func scans(n physical.Node) int {
 	k := 0
-	switch n.(type) {
+	switch n := n.(type) {
 	case *physical.Scan, *physical.VirtualScan, *physical.CTEScan:
 		k = 1
+	case *physical.Choose:
+		if n.GivesWay {
+			return scans(n.Branches[0])
+		}
 	}
 	for _, in := range n.Inputs() {
 		k += scans(in)
@@ -264,6 +268,9 @@ func (x *explainer) node(n physical.Node) *block {
 			return x.node(p.Otherwise)
 		}
 		return x.node(p.Input)
+	}
+	if c, ok := n.(*physical.Choose); ok && c.GivesWay && (x.o.Actual == nil || x.o.Actual(c.Branches[1]) == nil) {
+		return x.node(c.Branches[0])
 	}
 	if w, ok := n.(*physical.With); ok {
 		b, q := x.node(w.Input), x.node(w.Query)

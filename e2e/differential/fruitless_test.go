@@ -25,23 +25,39 @@ func TestNotInReadsItsSubqueryOnce(t *testing.T) {
 		checkExamined(t, b, "EXECUTE unseen(3)", 100)
 		checkExamined(t, b, "EXECUTE claim(1)", 25000)
 	}
+	checkExamined(t, b, "SELECT id FROM messages WHERE (1 + id / 9000, id) NOT IN (SELECT consumer, id FROM seen) ORDER BY id LIMIT 2", 40000)
 	b.own("SET work_mem = '64kB'")
 	b.check("EXECUTE unseen(1)")
 	require.Zero(t, b.differences)
 }
 
-// A walk in the order of an index gives way to a scan if few rows pass NOT IN, and loses or repeats no row by that.
+// A walk in the order of an index gives way to a scan if few rows pass, whichever rule has chosen it, and loses or
+// repeats no row by that. It goes on if it finds its rows.
 func TestFruitlessWalkGivesWay(t *testing.T) {
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
-	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, queue int, due int); CREATE INDEX ON jobs (due);
-		INSERT INTO jobs SELECT g, CASE WHEN g % 7000 = 3 THEN 0 ELSE 1 + g % 50 END, g FROM generate_series(1, 30000) g;
+	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, queue int, due int, gap int); CREATE INDEX ON jobs (due); CREATE INDEX ON jobs (gap);
+		INSERT INTO jobs SELECT g, CASE WHEN g % 7000 = 3 THEN 0 ELSE 1 + g % 50 END, g, g / 1000 FROM generate_series(1, 30000) g;
 		CREATE TABLE queues (id int PRIMARY KEY, paused bool); INSERT INTO queues SELECT g, g > 0 FROM generate_series(0, 50) g`)
 	b.both("ANALYZE")
-	for _, order := range []string{"due LIMIT 1", "due LIMIT 3", "due LIMIT 2 OFFSET 2", "due DESC LIMIT 10"} {
-		b.check("SELECT id FROM jobs WHERE queue NOT IN (SELECT id FROM queues WHERE paused) ORDER BY " + order)
+	for _, query := range []string{
+		"SELECT id FROM jobs WHERE queue NOT IN (SELECT id FROM queues WHERE paused = $1) ORDER BY due",
+		"SELECT id FROM jobs WHERE (queue = 0) = $1 ORDER BY due DESC",
+		"SELECT id FROM jobs WHERE (queue = 0) = $1 ORDER BY gap, id",
+		"SELECT id FROM jobs WHERE (queue = 0) = $1 AND EXISTS (SELECT FROM queues WHERE paused) ORDER BY due",
+		"SELECT j.id FROM jobs j WHERE NOT EXISTS (SELECT FROM queues q WHERE q.id = j.queue AND paused = $1) ORDER BY due",
+		"WITH w AS MATERIALIZED (SELECT id, queue FROM jobs ORDER BY due) SELECT id FROM w WHERE (queue = 0) = $1",
+		"SELECT id, before FROM (SELECT *, lag(id) OVER (ORDER BY due) AS before FROM jobs) j WHERE (queue = 0) = $1 ORDER BY due",
+		"SELECT max(due) FROM jobs WHERE (queue = 0) = $1",
+	} {
+		for _, limit := range []string{"10", "2 OFFSET 2", "1", "3"} {
+			b.both("DEALLOCATE ALL; PREPARE walk(bool) AS " + query + " LIMIT " + limit)
+			for _, isRare := range []string{"true", "false", "true"} {
+				b.check("EXECUTE walk(" + isRare + ")")
+			}
+		}
+		require.Regexp(t, `(?s)Branch Taken: 1, 2.*using jobs_\w+ on jobs[ j]*\(actual rows=\d{1,4} `, analyzed(t, b.ours, "EXECUTE walk(true)"), query)
+		require.NotContains(t, analyzed(t, b.ours, "EXECUTE walk(false)"), "Choose", query)
 	}
-	plan := analyzed(t, b.ours, "SELECT id FROM jobs WHERE queue NOT IN (SELECT id FROM queues WHERE paused) ORDER BY due LIMIT 10")
-	require.Regexp(t, `Index Scan using jobs_due_idx.*actual.* rows=\d{1,4} `, plan)
 	require.Zero(t, b.differences)
 }
 

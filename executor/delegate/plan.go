@@ -61,6 +61,8 @@ type Plan struct {
 	staysUntil time.Time
 	// recentScans counts the scans for which readsRecent holds.
 	recentScans int
+	// mayScan is set while add is in a branch that may read whole tables.
+	mayScan bool
 	// onlyLocks marks the part of a plan that a leaderLock sends.
 	onlyLocks bool
 	// hash is zero until the plan has been sent.
@@ -100,6 +102,14 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	switch n := n.(type) {
 	case *physical.Limit:
 		isLimited = isLimited || n.Count != nil
+	case *physical.Choose:
+		if n.GivesWay { // the second branch may scan the table, but only after the first has cost as much
+			ok = p.add(n.Branches[0], isLimited)
+			p.mayScan = true
+			defer func() { p.mayScan = false }()
+			return ok && p.add(n.Branches[1], isLimited)
+		}
+		ok = n.Traits().Has(physical.Delegable)
 	case *physical.Input:
 		// These are the rows of a COPY, which has too many references for a commit to check.
 		p.staysHere, ok = true, p.Referring == nil
@@ -117,7 +127,7 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 		if isRecent {
 			p.recentScans++
 		}
-		ok = (len(n.KeySpans) > 0 || n.Index != 0 && !n.IsForMoments || n.Locators != nil || picksRows || isRecent) && n.Sample == nil && p.reads(n.Table, n.Columns)
+		ok = (len(n.KeySpans) > 0 || n.Index != 0 && !n.IsForMoments || n.Locators != nil || picksRows || isRecent || p.mayScan) && n.Sample == nil && p.reads(n.Table, n.Columns)
 	case *physical.Fetch:
 		ok = p.reads(n.Table, n.Columns) && p.writes(n, n.Table, nil)
 	case *physical.Lock:

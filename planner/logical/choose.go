@@ -13,6 +13,7 @@ type Choose struct {
 	Most, Otherwise  int
 	Feed             *physical.Feed
 	Order            []physical.SortKey
+	GivesWay         bool
 	// On, if not nil, leaves the rest to package path. It equates a column of the first branch with the only column of
 	// the only probe. The consumer needs only the rows that have such a partner, and the second branch has them too.
 	On expr.Expr

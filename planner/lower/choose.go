@@ -14,7 +14,7 @@ func lowerChoose(n *logical.Choose, need logical.Set) rel {
 		need.AddExpr(k.Expr)
 	}
 	cols, need := commonColumns(n, need)
-	c := &physical.Choose{Most: n.Most, Otherwise: n.Otherwise}
+	c := &physical.Choose{Most: n.Most, Otherwise: n.Otherwise, GivesWay: n.GivesWay}
 	r := newRel(c, cols)
 	c.Order = r.sortKeys(n.Order)
 	r.chain = n.Feed == nil && !slices.ContainsFunc(n.Branches, func(branch logical.Node) bool {

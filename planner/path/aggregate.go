@@ -145,11 +145,11 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 		if slices.ContainsFunc(orders, func(o []physical.SortKey) bool { return sharedKeys(o, g.keys) == 1 }) {
 			continue
 		}
-		p := c.plan(n.Input, g)
+		p := c.inOrder(n.Input, g, 1)
 		if key := g.keys[0].Expr; !p.isOrdered() {
 			// An index may have its NULLs at the wrong end, or a partial index may leave them out.
 			if notNull := []expr.Expr{expr.IsNull{X: key, Not: true}}; expr.EffectOf(key) == expr.Pure {
-				p = c.plan(withFilter(n.Input, notNull), g)
+				p = c.inOrder(withFilter(n.Input, notNull), g, 1)
 				mayLoseGroup = len(n.Keys) > 0
 			}
 		}
@@ -207,7 +207,7 @@ func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool
 	if len(n.Aggs) == 0 && len(g.keys) == len(n.Keys) { // DISTINCT needs one row of each group
 		g.groups, g.wantedGroups = len(g.keys), above.firstLeaps()+1
 	}
-	p := c.plan(n.Input, g)
+	p := c.inOrder(n.Input, g, -1)
 	if p.leaps { // the scan's first batch has one more row, which shows that the chunk is complete
 		g.rows = above.firstLeaps()
 	}

@@ -320,8 +320,9 @@ func (c *chooser) sort(n *logical.Sort, above goal) plan {
 		s := *n
 		s.Input, s.Presorted, s.Slices = p.node, p.keys, p.slices
 		p.node = &s
-	} else {
-		p = c.givingWay(p, n, g)
+	}
+	if p.keys > 0 {
+		p = c.giveWay(p, n, g)
 	}
 	p.keys, p.slices = shared, false
 	return p
@@ -438,7 +439,7 @@ func (c *chooser) window(n *logical.Window, above goal) plan {
 	}
 	in := c.est.Of(n.Input)
 	g := goal{keys: keys, rows: above.rows + in.Rows/in.Groups(n.Partition)}
-	p := c.plan(n.Input, g)
+	p := c.inOrder(n.Input, g, -1)
 	if !p.isOrdered() || p.cost > usual.cost+in.Rows*sortRowCost {
 		return usual.below(n)
 	}
@@ -461,7 +462,7 @@ func (c *chooser) streamedWindow(n *logical.Window, above goal, usual plan) (_ p
 		return plan{}, false
 	}
 	_, ahead := n.Reach()
-	p := c.plan(n.Input, goal{keys: n.Order, rows: above.rows + float64(ahead.Rows)})
+	p := c.inOrder(n.Input, goal{keys: n.Order, rows: above.rows + float64(ahead.Rows)}, -1)
 	if p.keys < len(n.Order) || p.cost > usual.cost+c.rows(n.Input)*sortRowCost {
 		return plan{}, false
 	}

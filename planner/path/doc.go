@@ -22,5 +22,6 @@
 // bounded. A scan that names an index counts entries when it opens, and reads all rows if they are many.
 // A join gives up probing if it has many rows, and a lookup join then is a hash join in a few passes.
 // An estimate of a key's entries has a low and a high value (estimate.Range). Where those favour different
-// plans, a physical.Choose looks at the data first: see scan_doubt.go and preview.go.
+// plans, a physical.Choose looks at the data first: see scan_doubt.go and preview.go. A walk in the
+// order of an index gives way to a scan and a sort while it runs, whichever rule has chosen it: see giveway.go.
 package path

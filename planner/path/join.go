@@ -30,6 +30,9 @@ type sides struct {
 
 // sidesOf returns the ways in which a join can be driven by one of its sides.
 func sidesOf(n *logical.Join) []sides {
+	if isRowNotIn(n) { // no key can search for rows that may be equal
+		return nil
+	}
 	switch n.Kind {
 	case physical.Inner:
 		return []sides{{n.Kind, n.Left, n.Right, n.On}, {n.Kind, n.Right, n.Left, n.On}}
@@ -123,7 +126,7 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 		*streamed, f = c.probe(j.On, *built, *streamed, c.hopedRows(*built))
 	}
 	rowCost := c.rows(*built)*hashRowCost + c.rows(*streamed)*probeRowCost
-	if on := split(n); len(on.LeftKeys)+on.Inequalities == 0 {
+	if on := split(n); len(on.LeftKeys)+on.Inequalities == 0 && !isRowNotIn(n) {
 		rowCost += c.rows(*built) * c.rows(*streamed) * probeRowCost
 	}
 	a, b := c.whole(*streamed), c.whole(*built)

@@ -87,7 +87,10 @@ func TestIndexDependsOnTheValue(t *testing.T) {
 
 func TestOrderAgainstSelectiveIndex(t *testing.T) {
 	common := choose(firstTen(scan(1, equal(column(1+state), number(1))), column(1+owner)))
-	require.Empty(t, all[*logical.Sort](common))
+	walk := all[*logical.Choose](common)[0]
+	require.True(t, walk.GivesWay)
+	require.Empty(t, all[*logical.Sort](walk.Branches[0]))
+	require.Len(t, all[*logical.Sort](walk.Branches[1]), 1)
 	require.EqualValues(t, byOwner, all[*logical.Scan](common)[0].Path.Index)
 
 	rare := choose(firstTen(scan(1, equal(column(1+state), number(2))), column(1+owner)))

@@ -206,8 +206,8 @@ func limitSlices(planned logical.Node, top logical.Sort) logical.Node {
 
 // choosesOrder reports whether the scans of n look at the data before they rely on an order.
 func choosesOrder(n logical.Node) bool {
-	_, ok := n.(*logical.Choose)
-	return ok || len(n.Inputs()) > 0 && choosesOrder(n.Inputs()[0])
+	choice, ok := n.(*logical.Choose)
+	return ok && !choice.GivesWay || len(n.Inputs()) > 0 && choosesOrder(n.Inputs()[0])
 }
 
 // powerOfTwo bounds a limit and rounds it down, so that slightly different estimates give equal plans.

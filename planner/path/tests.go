@@ -1,8 +1,10 @@
 package path
 
 import (
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // This file lets a scan keep its order and its LIMIT below the semi and anti joins that cannot look their rows up.
@@ -10,6 +12,15 @@ import (
 // isGate reports whether n is an EXISTS or NOT EXISTS that does not depend on the row, and so keeps all rows or none.
 func isGate(n *logical.Join) bool {
 	return len(n.On) == 0 && (n.Kind == physical.Semi || n.Kind == physical.Anti)
+}
+
+// isRowNotIn reports whether n is NOT IN with several columns, for which a hash join searches the sorted rows of the subquery.
+func isRowNotIn(n *logical.Join) bool {
+	if n.Kind != physical.Anti || len(n.On) != 1 {
+		return false
+	}
+	test, ok := n.On[0].(expr.IsTruth)
+	return ok && test.Not && !test.Want && estimate.SplitCondition(logical.Conjuncts(nil, test.X), logical.Columns(n.Left), logical.Columns(n.Right)).Others == 0
 }
 
 // gated plans a gate. Its join has no keys, so it never spills and keeps the order of its left side.
@@ -56,41 +67,4 @@ func (c *chooser) testInChunks(n *logical.Join, above goal) (_ plan, ok bool) {
 	p := combined(&logical.Chunked{Input: left.node, Body: body, Rows: few(g.rows)}, chunkCost, left, right)
 	p.keys = left.keys
 	return p, true
-}
-
-// givingWay guards the plan walk of a sort's input against the case that few rows pass its test in chunks, as when all
-// queues are paused. Fetching rows in the order of an index then costs many times more than a scan. So once the walk
-// has cost about as much as the scan and the sort would, they take over.
-func (c *chooser) givingWay(walk plan, n *logical.Sort, g goal) plan {
-	scan := scanBelowTest(walk.node)
-	// A lease fetches only the rows that it locks, and needs a plain plan for that.
-	if scan == nil || scan.Path.Order.By != physical.IndexOrder || g.isLocking || len(walk.feeds) > 0 || !isRepeatable(n) || !c.mayTry() {
-		return walk
-	}
-	all, late := c.whole(n.Input), *n
-	if len(all.feeds) > 0 {
-		return walk
-	}
-	late.Input = all.node
-	// The scan has its margin, and the doubling batches of the walk may run up to twice as far.
-	const maxWalked = 1 << 30
-	most := powerOfTwo(max(all.cost/(entryCost+fetchCost)/(2*margin), minCounted, 4*float64(scan.Path.Order.Wanted)), maxWalked)
-	walk.node = &logical.Choose{Branches: []logical.Node{&late, walk.node}, Most: most, Otherwise: 1, Order: n.Keys}
-	return walk
-}
-
-// scanBelowTest returns the scan that a result of testInChunks reads directly, or nil for another plan.
-func scanBelowTest(n logical.Node) *logical.Scan {
-	switch n := n.(type) {
-	case *logical.Project:
-		return scanBelowTest(n.Input)
-	case *logical.Chunked:
-		if body, ok := n.Body.(*logical.Sort); ok {
-			if test, ok := body.Input.(*logical.Join); ok && test.Filters() && test.Feed == nil {
-				scan, _ := n.Input.(*logical.Scan)
-				return scan
-			}
-		}
-	}
-	return nil
 }

@@ -18,9 +18,12 @@ type Choose struct {
 	Feed *Feed
 	// Order, if not nil, is the order of all branches. The Otherwise branch then follows one scan, and starts early:
 	// the probes advance only as that scan examines rows, so they cost little if a LIMIT ends it soon. If a probe
-	// ends, its branch continues after the rows that have been returned. Without Probes, the first branch does so
-	// once the scan has examined Most rows.
+	// ends, its branch continues after the rows that have been returned. Without Probes, there are two branches,
+	// and the other one does so once the scan has examined Most rows.
 	Order []SortKey
+	// GivesWay marks such a choice whose second branch only bounds the worst case of the first. EXPLAIN shows the
+	// first alone, unless the second has run.
+	GivesWay bool
 }
 
 // Fields implements Node.
@@ -36,7 +39,8 @@ func (c *coder) choose(n *Choose) {
 	small(c, &n.Otherwise)
 	maybe(c, &n.Feed, c.feed)
 	c.sortKeys(&n.Order)
-	if c.reading && (len(n.Probes) == 0 && (len(n.Order) == 0 || n.Feed != nil) || len(n.Probes) > len(n.Branches) || n.Otherwise < 0 || n.Otherwise >= len(n.Branches)) {
+	c.bool(&n.GivesWay)
+	if c.reading && (len(n.Probes) == 0 && (len(n.Order) == 0 || n.Feed != nil || len(n.Branches) != 2) || len(n.Probes) > len(n.Branches) || n.Otherwise < 0 || n.Otherwise >= len(n.Branches)) {
 		c.fail("a choice lacks a probe or a branch")
 	}
 }

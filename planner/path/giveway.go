@@ -1,0 +1,117 @@
+package path
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+)
+
+// This file bounds the cost of a walk: a plan that follows an index and fetches each row, in the hope of finding the
+// first rows of an order soon. If few rows pass its conditions or joins, it costs many times more than a scan and a
+// sort. So every rule that leaves out a sort passes its plan through giveWay.
+
+// maxWalked bounds the Most of a walk.
+const maxWalked = 1 << 30
+
+// giveWay returns a plan that runs walk until it has cost about as much as the sort would, and then lets the sort go
+// on. walk is the plan of the sort's input for the goal g, and has all its keys. Other plans are returned as they are.
+func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
+	scan, mayDrop := drivingScan(walk.node)
+	// Without a limit of its own, the sort has a consumer that may read much further than it was expected to.
+	mayGoFar := mayDrop || sort.Limit < 0 && sort.Count == nil
+	if scan == nil || !mayGoFar || !g.isLimited() || g.isLocking || !fetchesInOrder(scan) || len(walk.feeds) > 0 {
+		return walk
+	}
+	// The estimate of a narrow scan may be far too low, and the table may have grown.
+	scanCost := max(c.Tables.TableRows(scan.Table), assumedRows) * packedRowCost
+	// The doubling batches of the walk may run twice as far as they are allowed to.
+	walked := func(cost float64) int { return powerOfTwo(max(cost/(entryCost+fetchCost)/2, 2*g.rows), maxWalked) }
+	isShort := isLinear(sort) && walk.rows.High > 0 && walk.rows.High <= float64(walked(scanCost))
+	// A second Choose inside would double the size of the plan for each level of subqueries.
+	if isShort || givesWay(walk.node) || !isRepeatable(sort) || !c.mayTry() {
+		return walk
+	}
+	all := c.whole(sort.Input)
+	if len(all.feeds) > 0 || givesWay(all.node) {
+		return walk
+	}
+	late := sort.With([]logical.Node{all.node})
+	walk.node = &logical.Choose{Branches: []logical.Node{walk.node, late}, Most: walked(max(scanCost, all.cost)), Order: sort.Keys, GivesWay: true}
+	return walk
+}
+
+// inOrder is plan for a consumer that needs no sort if the result has all keys of g. limit is the most rows
+// that it reads, or -1.
+func (c *chooser) inOrder(n logical.Node, g goal, limit int64) plan {
+	p := c.plan(n, g)
+	if p.keys == 0 {
+		return p
+	}
+	return c.giveWay(p, &logical.Sort{Input: n, Keys: g.keys[:p.keys], Limit: limit}, g)
+}
+
+// drivingScan returns the scan from which a plan takes its order, or nil. mayDrop says that some of the rows that
+// the scan reads may be missing from the result.
+func drivingScan(n logical.Node) (_ *logical.Scan, mayDrop bool) {
+	switch n := n.(type) {
+	case *logical.Scan:
+		return n, !keepsAllEntries(n)
+	case *logical.Project:
+	case *logical.Filter:
+		mayDrop = true
+	case *logical.Join:
+		mayDrop = n.Kind != physical.Left
+	case *logical.Chunked:
+		// A lookup join that keeps all outer rows has them on its right side.
+		mayDrop = true
+		if sort, ok := n.Body.(*logical.Sort); ok {
+			join, ok := sort.Input.(*logical.Join)
+			mayDrop = !ok || join.Kind != physical.Right
+		}
+	case *logical.Sort:
+		if n.Presorted == 0 {
+			return nil, false
+		}
+	default:
+		return nil, false
+	}
+	scan, below := drivingScan(n.Inputs()[0])
+	return scan, mayDrop || below
+}
+
+// fetchesInOrder reports whether a scan looks up the row of each entry of an index, for a statement that only reads.
+func fetchesInOrder(n *logical.Scan) bool {
+	path := &n.Path
+	// Rows that are locked or changed are read as versions either way, and a lease needs a plain plan to run at its leader.
+	if path.Order.By != physical.IndexOrder || path.Order.Groups > 0 || n.ColumnID(physical.LocatorColumn) != 0 {
+		return false
+	}
+	// So does a search of one hash partition.
+	isConfined := len(n.Table.PartitionBy) > 0 && len(path.IndexSpans) > 0 && path.IndexSpans[0].Fixed() > 0
+	return !isConfined && !covers(n, n.Table.Index(path.Index))
+}
+
+// keepsAllEntries reports whether the spans and the predicate of a scan's index say all that its filter does.
+func keepsAllEntries(n *logical.Scan) bool {
+	x := n.Table.Index(n.Path.Index)
+	if x == nil {
+		return false
+	}
+	predicate, _ := predicateOf(n, x)
+	for i, cond := range n.Filter {
+		isSpanned := len(n.Path.IndexSpans) > 0 && !slices.ContainsFunc(n.Path.IndexSpans, func(s physical.Span) bool {
+			return !slices.ContainsFunc(s, func(c physical.KeyCond) bool { return c.Cond == i })
+		})
+		if !isSpanned && !logical.Constant(cond) && (predicate == nil || !logical.Implies(predicate, cond)) {
+			return false
+		}
+	}
+	return true
+}
+
+// givesWay reports whether n has a result of giveWay.
+func givesWay(n logical.Node) bool {
+	choice, ok := n.(*logical.Choose)
+	return ok && choice.GivesWay || slices.ContainsFunc(n.Inputs(), givesWay)
+}
