@@ -5,9 +5,10 @@
 //   - internal/record, internal/literal: the cells that file readers produce; numbers and dates as
 //     people write them.
 //   - internal/textfile, internal/parquetfile, internal/workbook: CSV and JSON files with their
-//     encodings; the wrappers of parquet-go and excelize.
+//     encodings; the readers that wrap parquet-go and excelize.
 //   - internal/load, internal/export: fasti import and fasti export, which are clients of the
 //     server.
+//   - internal/unarchive: fasti restore from the archive of a table.
 //   - internal/connstring: connection strings, with the options of libpq that pgx lacks.
 //   - internal/migrate: fasti migrate, a client of both servers.
 //   - internal/demo: fasti demo, with the embedded sample flights and a queue that is in use.

@@ -29,6 +29,15 @@ if [ ! -x "$tools/bin/rclone" ] && [[ $(rclone serve s3 --help 2>/dev/null) != *
     GOBIN=$tools/bin go install github.com/rclone/rclone@v1.73.3
   fi
 fi
+# DuckDB reads the archives of e2e/backup. Debian 12 lacks it.
+if [ ! -x "$tools-duckdb/bin/duckdb" ] && ! command -v duckdb >/dev/null; then
+  if command -v micromamba >/dev/null; then
+    echo "Installing DuckDB into $tools-duckdb."
+    micromamba create -q -y -p "$tools-duckdb" -c conda-forge duckdb-cli
+  else
+    echo "please install DuckDB's command, or micromamba: the tests of archives need it" >&2
+  fi
+fi
 # A second subscriber for e2e/feeds and a second source for e2e/migrate, which skip it if it is missing. Debian 12 has only PostgreSQL 15.
 postgres18=$(dirname "$tools")/postgres18
 if [ ! -x "$postgres18/bin/postgres" ] && command -v micromamba >/dev/null; then

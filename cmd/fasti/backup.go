@@ -140,6 +140,8 @@ func newRestoreCommand() *cobra.Command {
 	dsn := dsnFlag(set)
 	var where placeFlags
 	where.define(set, "from")
+	var archived archiveFlags
+	archived.define(set)
 	var o archive.RestoreOptions
 	set.Func("table", "restore only this `table`, as SQL writes it", func(s string) (err error) {
 		o.Table.Schema, o.Table.Table, err = load.SplitTable(s)
@@ -166,6 +168,8 @@ func newRestoreCommand() *cobra.Command {
 			return fail(exitUsage, errors.New("--from is required"))
 		case o.Jobs < 1 || o.Jobs > txn.MaxFillJobs:
 			return fail(exitUsage, fmt.Errorf("--jobs must be between 1 and %d", txn.MaxFillJobs))
+		case archived.isChosen && (where.list || where.verify):
+			return fail(exitUsage, errors.New("--list and --verify are for backups; --dry-run checks an archive"))
 		case newName == "":
 		case o.Table.Table != "":
 			var err error
@@ -178,10 +182,19 @@ func newRestoreCommand() *cobra.Command {
 			return fail(exitUsage, errors.New("--as needs --table or --database"))
 		}
 		o.SkipRows = where.skipRows
-		return where.run(func(p place.Place) int { return restoreBackup(*dsn, p, where.selection, o) })
+		return where.run(func(p place.Place) int {
+			switch isArchive, err := archived.applies(p); {
+			case err != nil:
+				return fail(exitFailure, err)
+			case isArchive:
+				return archived.restore(*dsn, p, where.selection, o)
+			}
+			return restoreBackup(*dsn, p, where.selection, o)
+		})
 	})
 	cmd.Long = `Restore a backup into a running node or cluster of any size. The backup is checked first, and
-nothing that exists is replaced without --overwrite.`
+nothing that exists is replaced without --overwrite. From the place of fasti.archive_slices, the
+command restores the archived rows of --table as a new table.`
 	return cmd
 }
 

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -217,29 +216,8 @@ func transferUntilError(ctx context.Context, dsn string, count *atomic.Int64) {
 }
 
 func TestS3(t *testing.T) {
-	rclone, err := exec.LookPath("../../bin/tools/bin/rclone")
-	if err != nil {
-		rclone = "rclone"
-	}
-	fastitest.Need(t, rclone)
-	root, address := t.TempDir(), fastitest.FreeAddress(t)
-	require.NoError(t, os.Mkdir(filepath.Join(root, "bucket"), 0o700))
-	s3 := exec.CommandContext(t.Context(), rclone, "serve", "s3", root, "--addr", address, "--auth-key", "key,secret",
-		"--config", "", "--cache-dir", t.TempDir())
-	s3.SysProcAttr = fastitest.EndWithParent(syscall.SIGKILL)
-	require.NoError(t, s3.Start())
-	t.Cleanup(func() { _ = s3.Wait() })
-	require.Eventually(t, func() bool {
-		conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
-		return err == nil && conn.Close() == nil
-	}, time.Minute, 20*time.Millisecond)
-	for name, value := range map[string]string{
-		"AWS_ENDPOINT_URL_S3": "http://" + address, "AWS_REGION": "us-east-1", "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret",
-		"AWS_SESSION_TOKEN": "", "AWS_ACCESS_KEY": "", "AWS_SHARED_CREDENTIALS_FILE": filepath.Join(t.TempDir(), "none"),
-	} {
-		t.Setenv(name, value)
-	}
-
+	root, address := startS3(t)
+	useS3(t, "http://"+address)
 	const place = "s3://bucket/some/prefix"
 	source, target := startNode(t), startNode(t)
 	psql(t, source, createSeries)

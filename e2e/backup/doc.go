@@ -1,2 +1,2 @@
-// Package backup tests fasti backup and fasti restore against real nodes, clusters and an S3 server.
+// Package backup tests backups, archives and fasti restore against real nodes, clusters and an S3 server.
 package backup

@@ -37,7 +37,7 @@ func TestOperators(t *testing.T) {
 	server, duckFile := fastitest.Start(t, "--data", t.TempDir()), filepath.Join(t.TempDir(), "readings.db")
 	fasti := newSystem(t, "Fasti", server.DSN())
 	duck := func(script string) string {
-		cmd := fastitest.Command(t, "duckdb", "-bail", "-list", "-noheader", "-nullvalue", "", "-separator", "\t", duckFile)
+		cmd := fastitest.Command(t, fastitest.Tool("duckdb"), "-bail", "-list", "-noheader", "-nullvalue", "", "-separator", "\t", duckFile)
 		cmd.Stdin = strings.NewReader(script)
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)

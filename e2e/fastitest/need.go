@@ -74,3 +74,13 @@ func noteDeferred(t testing.TB) bool {
 	require.NoError(t, list.Close())
 	return true
 }
+
+// Tool returns the path of a program that e2e/deps.sh installs below bin, or else its name for the PATH.
+func Tool(program string) string {
+	for _, folder := range []string{"tools", "tools-" + program} {
+		if path, err := exec.LookPath("../../bin/" + folder + "/bin/" + program); err == nil {
+			return path
+		}
+	}
+	return program
+}

@@ -43,6 +43,8 @@ const (
 	LevelRollupChanges = 16
 	// LevelQuotas lets a table have a max_size. An earlier release would ignore and forget it.
 	LevelQuotas = 16
+	// LevelArchives lets a table have an archive. An earlier release would drop its slices without one.
+	LevelArchives = 16
 	// LevelDropRecords stores when slices were dropped. An earlier release would drop slices without that record.
 	LevelDropRecords = 16
 	// LevelTimeline stores how timestamps relate to dates. An earlier release would not keep that record up to date.

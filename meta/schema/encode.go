@@ -148,6 +148,7 @@ func (t *Table) fields(c *codec, formers int) {
 	c.flag(116, &t.RowSecurity.Forced)
 	repeated(c, 117, &t.RowSecurity.Policies, (*RowPolicy).fields)
 	signed(c, 80, &t.RetentionMonths)
+	c.text(250, &t.Archive)
 	repeated(c, 81, &t.Policies, (*Policy).fields)
 	// A table has a DeclaredLayout if it has either of its fields.
 	var declared DeclaredLayout

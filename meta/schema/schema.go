@@ -181,6 +181,9 @@ type Table struct {
 	// RetentionMonths says how many calendar months the retention was given with. Retention includes
 	// a NominalMonth for each; see RetainedFrom.
 	RetentionMonths int32
+	// Archive is the place that must have the rows of a slice before the slice is dropped, or "". It only
+	// holds slices back. The permission to write there is stored outside the catalog, so no copy gets it.
+	Archive string
 	// Policies are the stored settings of the table's background jobs, ordered by kind.
 	Policies []Policy
 	// Indexes are the secondary indexes in the order of their creation, those of

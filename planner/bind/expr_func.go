@@ -29,7 +29,7 @@ func (b *Binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
 	switch ns := n.Parts[len(n.Parts)-2]; {
 	case ns == "pg_catalog", ns == "public",
 		ns == "information_schema" && strings.HasPrefix(name, "_pg_"),
-		ns == "fasti" && (name == "compact" || function.ManagesNodes(name) || function.Undoes(name)):
+		ns == "fasti" && (name == "compact" || function.ManagesNodes(name) || function.IsOwnTableFunction(name)):
 		return name, nil
 	case !b.NamespaceExists(ns):
 		return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)

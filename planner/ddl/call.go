@@ -27,6 +27,7 @@ var calls = map[string]func(*binder, *Call) (*bound.Statement, error){
 	"set_partitioning_interval": (*binder).setChunkInterval,
 	"set_number_partitions":     (*binder).setNumberPartitions,
 	"enable_chunk_skipping":     (*binder).enableChunkSkipping,
+	"archive_slices":            (*binder).archiveSlices,
 
 	"add_retention_policy":               (*binder).addRetentionPolicy,
 	"remove_retention_policy":            removePolicy(schema.JobRetention),

@@ -204,6 +204,11 @@ var allOptions = []tableOption{
 			return onlyIf(t.MergeAge() != schema.NeverMerge, microsDatum(t.MergeAge()))
 		},
 	},
+	{
+		name: "archive", kind: plainOption, apply: (*binder).archive,
+		clear: func(t *schema.Table, _ bool) { t.Archive = "" },
+		text:  func(t *schema.Table) (string, bool) { return t.Archive, t.Archive != "" },
+	},
 }
 
 // deadlineColumnOption describes an option that names a column. ordinal is negative if it is not set.

@@ -37,7 +37,7 @@ func (n *Node) startBackups(c *coordinator) {
 	remove := n.mux.Handle(markedMethod, func(ctx context.Context, path []byte) ([]byte, error) { return nil, n.checkMarked(ctx, string(path)) })
 	c.onClose(func(context.Context) error { remove(); s.Close(); return nil })
 	n.startJobs(&c.closers, periodic("backups", admission.Awaited, jobs.TickEvery, func(ctx context.Context) error {
-		if err := n.disownSchedule(ctx, s); err != nil {
+		if err := n.disownPlaces(ctx, c); err != nil {
 			return err
 		}
 		// The run lasts as long as its backup. Meanwhile it follows the schedule, which may cancel that backup.
@@ -58,14 +58,16 @@ func (n *Node) startBackups(c *coordinator) {
 	}))
 }
 
-// disownSchedule keeps a copy of a single node from backing up into the place of the original. A copied directory
-// that is a member of a cluster has only moved.
-func (n *Node) disownSchedule(ctx context.Context, s *schedule.Service) error {
+// disownPlaces keeps a copy of a single node from writing backups and archives into the places of the original.
+// A copied directory that is a member of a cluster has only moved.
+func (n *Node) disownPlaces(ctx context.Context, c *coordinator) error {
+	n.disowning.Lock()
+	defer n.disowning.Unlock()
 	if !n.isCopy.Load() {
 		return nil
 	}
 	if len(n.clockPeers()) == 0 {
-		if err := s.Disown(ctx); err != nil {
+		if err := errors.Join(c.engine.System.Backups.Disown(ctx), c.archives.Disown(ctx)); err != nil {
 			return err
 		}
 	}
@@ -100,7 +102,7 @@ func (w backupWorker) Check(ctx context.Context, location string) error {
 		return context.Cause(ctx)
 	}
 	return sqlerr.New(sqlerr.IOError, "could not use the place: %v", err).
-		WithHint("The server writes the backups, with its own user and environment.")
+		WithHint("The server writes there, with its own user and environment.")
 }
 
 // markedMethod asks a node whether it sees a directory that mark has prepared. The request is the path.

@@ -26,6 +26,7 @@ import (
 	"github.com/dejaq/fasti/server/service/jobs"
 	"github.com/dejaq/fasti/server/service/monitor"
 	"github.com/dejaq/fasti/server/service/rollup"
+	"github.com/dejaq/fasti/server/service/slicearchive"
 	"github.com/dejaq/fasti/server/service/statistics"
 	"github.com/dejaq/fasti/server/service/syscat"
 	"github.com/dejaq/fasti/server/session"
@@ -45,6 +46,7 @@ type coordinator struct {
 	engine       *session.Engine
 	wire         *pgwire.Server
 	samples      *store.Store
+	archives     *slicearchive.Service
 	// statementMemory and otherMemory are the parents of all budgets for the work of clients.
 	statementMemory, otherMemory *op.Account
 	closers
@@ -159,6 +161,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	n.openSessions(c)
 	n.openSamples(c)
 	n.startBackups(c)
+	n.startArchiveJobs(c)
 	// The scheduler starts last, because a job of add_job runs any SQL in a session of its own.
 	n.startJobs(&c.closers, vital("job_schedules", jobs.TickEvery, c.engine.Jobs.Tick))
 	return nil
@@ -324,6 +327,7 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Workers: c.engine.Workers, Version: Version, Clock: c.engine.Clock, Statistics: samples.Of,
 	}
 	c.engine.Kept = n.newKeptService(c)
+	n.openArchives(c)
 	c.db.SetGates(c.engine.Rollups.Gate)
 	c.db.Retention.OnDrop(c.engine.Rollups.BeforeDrop)
 	c.db.Retention.FilterExpiry(c.engine.Rollups.Droppable)

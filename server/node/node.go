@@ -105,8 +105,12 @@ type Node struct {
 	clock *clock.Clock
 	// clockStep is the last result of clock.Review.
 	clockStep atomic.Int64
-	// isCopy says that the data directory has been copied, and that its backup schedule may still be the original's.
+	// isCopy says that the data directory has been copied, and that its backup schedule and archives may still be the original's.
 	isCopy atomic.Bool
+	// disowning is held by disownPlaces.
+	disowning sync.Mutex
+	// waitingArchives is the number of tables whose slices wait for their archives.
+	waitingArchives atomic.Int64
 	// notingRun guards the file in which the node notes that and the time.
 	notingRun sync.Mutex
 	files     config.FileLimits

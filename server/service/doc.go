@@ -20,6 +20,8 @@
 //     and the plan of a restore.
 //   - backup/archive, backup/place: the client's side: the file format, with writing, pruning and
 //     restoring; directories and S3 buckets, wrapping minio-go.
+//   - slicearchive, slicearchive/shelf: writes the rows of slices to a place as Parquet before they
+//     are dropped; the names of those files.
 //   - kept: turns the storages that DDL ends into kept tables, and drops those later.
 //   - sequence: values of sequences, which the manager hands out.
 //   - disk: the watch on free disk space.

@@ -24,7 +24,7 @@ func IsRelocatable(name string) bool {
 		"regexp_match", "regexp_matches", "regexp_replace", "regexp_split_to_array", "regexp_split_to_table":
 		return true
 	}
-	return !ManagesNodes(name) && !Undoes(name) && slices.ContainsFunc(All(), func(s *Signature) bool { return s.Name == name && !s.Recent && s.OfExtension() })
+	return !ManagesNodes(name) && !IsOwnTableFunction(name) && slices.ContainsFunc(All(), func(s *Signature) bool { return s.Name == name && !s.Recent && s.OfExtension() })
 }
 
 // ManagesNodes reports whether name is that of a function that changes the state of nodes, or changes or tells what they store.

@@ -103,11 +103,11 @@ func IsProcedure(name string) bool {
 	return slices.ContainsFunc(signatures().byName[name], func(s *Signature) bool { return s.Procedure })
 }
 
-// addTimescale adds timescaleFunctions and undoFunctions to the table.
+// addTimescale adds timescaleFunctions and ownFunctions to the table.
 func (t *table) addTimescale() {
 	first := len(t.all)
 	t.addLines(Scalar, timescaleFunctions)
-	t.addLines(Scalar, undoFunctions)
+	t.addLines(Scalar, ownFunctions)
 	for _, s := range t.all[first:] {
 		s.ManagesTables, s.Volatility, s.Strict = true, Volatile, false
 		if s.Outs != nil || s.returnsSet {
@@ -115,5 +115,5 @@ func (t *table) addTimescale() {
 		}
 	}
 	t.addNames(timescaleNames)
-	t.addNames(undoNames)
+	t.addNames(ownNames)
 }

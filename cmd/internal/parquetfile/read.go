@@ -21,7 +21,7 @@ const Magic = "PAR1"
 // builtinType matches the type names that are taken from a file's metadata. They become part of a
 // CREATE TABLE statement, so nothing else may pass.
 var builtinType = regexp.MustCompile(`^(boolean|smallint|integer|bigint|real|double precision|numeric|text|character varying|character|bytea|uuid|` +
-	`date|time|timestamp|interval|jsonb?|jsonpath|inet|cidr|bit|bit varying|oid)(\(\d{1,8}(,-?\d{1,4})?\))?( with(out)? time zone)?(\[\])?$`)
+	`date|time|timestamp|interval|jsonb?|jsonpath|inet|cidr|bit|bit varying|oid|tsvector|tsquery|(int4|int8|num|ts|tstz|date)range)(\(\d{1,8}(,-?\d{1,4})?\))?( with(out)? time zone)?(\[\])?$`)
 
 // Reader reads the rows of a Parquet file, one page of each column at a time.
 type Reader struct {
@@ -91,6 +91,12 @@ func (r *Reader) Metadata(key string, into any) error {
 	return json.Unmarshal([]byte(text), into)
 }
 
+// FieldID returns Parquet's ID of a column, or 0.
+func (r *Reader) FieldID(column int) int { return r.nodes[column].column.ID() }
+
+// Integer returns the number that stores an integer, a date or a timestamp in the last row, which must not be NULL.
+func (r *Reader) Integer(column int) int64 { return r.nodes[column].lastInteger }
+
 // node is a field of the schema.
 type node struct {
 	column   *parquet.Column
@@ -99,6 +105,7 @@ type node struct {
 	// first and end delimit the indexes of the leaf columns at or below this node.
 	first, end    int
 	isList, isMap bool
+	lastInteger   int64
 }
 
 func (n *node) isNested() bool { return !n.column.Leaf() || n.column.Repeated() }
@@ -162,7 +169,8 @@ func (r *Reader) Next() (_ []record.Cell, err error) {
 		case n.isNested():
 			r.text = r.appendField(r.text, n)
 		default:
-			r.text, kind = n.leaf.appendText(r.text, r.pop(n)), n.leaf.kind
+			v := r.pop(n)
+			r.text, kind, n.lastInteger = n.leaf.appendText(r.text, v), n.leaf.kind, signed(v)
 		}
 		if len(r.text) > 2*record.MaxRowBytes { // bytea doubles in text
 			return nil, fmt.Errorf("%s: the row is longer than %d MiB", r.Position(), record.MaxRowBytes>>20)

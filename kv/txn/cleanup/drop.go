@@ -155,8 +155,13 @@ func (u *Shards) removeExpired(ctx context.Context, id schema.TableID) error {
 	return u.Forget(ctx, ids)
 }
 
-// Forget removes shards or slices that have no rows any more from the metadata.
+// Forget removes shards or slices of one storage that have no rows any more from the metadata.
 func (u *Shards) Forget(ctx context.Context, ids []schema.ShardID) error {
+	if a := u.archiver.Load(); a != nil && len(ids) > 0 {
+		if err := (*a).Settle(ctx, ids[0].Table); err != nil {
+			return err
+		}
+	}
 	rev, err := u.Cluster.RemoveShards(ctx, ids)
 	if err != nil {
 		return err

@@ -60,7 +60,7 @@ func NewSlices(o SlicesOptions) *Slices {
 // others would have to wait behind it, and gives up with ErrBusy then. Readers with an
 // older snapshot fail if they need the rows that go.
 func (r *Slices) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
-	ids, err := r.remove(ctx, id, current, removal{times: func(t *schema.Table) read.TimeRange { return expiredTimes(t, now) }, filter: r.expiryFilter.Load()})
+	ids, err := r.remove(ctx, id, current, removal{times: func(t *schema.Table) read.TimeRange { return expiredTimes(t, now) }, filter: r.expiryFilter.Load(), mayBePartial: true})
 	return len(ids), err
 }
 
@@ -90,6 +90,34 @@ type DropFilter func(t *schema.Table, from, before int64, shards []schema.ShardI
 // FilterExpiry sets the DropFilter by which Expire holds slices back.
 func (r *Slices) FilterExpiry(filter DropFilter) { r.expiryFilter.Store(&filter) }
 
+// Archiver keeps a copy of the rows that Expire and DropSlices remove. It gets the shards of all tables.
+type Archiver interface {
+	// Prepare copies the rows of some shards, usually while the table can be written. If it fails, they stay.
+	Prepare(ctx context.Context, t *schema.Table, shards []schema.ShardID) error
+	// Confirm runs while writers wait. It returns those of the shards whose copy is still complete.
+	Confirm(ctx context.Context, t *schema.Table, shards []schema.ShardID) ([]schema.ShardID, error)
+	// Settle is told that the metadata is about to forget the expired shards and slices of a storage. Until
+	// then no writer can create them again. After a crash, it runs on the node that finishes the removal.
+	Settle(ctx context.Context, storage schema.TableID) error
+}
+
+// SetArchiver sets the Archiver.
+func (u *Shards) SetArchiver(a Archiver) { u.archiver.Store(&a) }
+
+// archived returns those of the shards that the Archiver lets go. The caller holds the table's lock.
+func (r *Slices) archived(ctx context.Context, t *schema.Table, shards []schema.ShardID, what removal) ([]schema.ShardID, error) {
+	a := r.Shards.archiver.Load()
+	if a == nil {
+		return shards, nil
+	}
+	confirmed, err := (*a).Confirm(ctx, t, shards)
+	// Retention takes what it can get, so that a slice which is still being written holds back no others.
+	if err == nil && (len(confirmed) == 0 || len(confirmed) < len(shards) && !what.mayBePartial) {
+		err = txnerr.ErrBusy
+	}
+	return confirmed, err
+}
+
 func (r *Slices) callDropHook(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
 	if hook := r.beforeDrop.Load(); hook != nil {
 		return (*hook)(ctx, t, shards, locked)
@@ -106,6 +134,8 @@ type removal struct {
 	locked []schema.TableID
 	// check, if not nil, runs under the table's lock. Its error keeps the shards.
 	check func(*schema.Table) error
+	// mayBePartial says that the caller repeats the removal later, and so accepts that some slices stay.
+	mayBePartial bool
 }
 
 func fixedTimes(from, before int64) func(*schema.Table) read.TimeRange {
@@ -135,6 +165,11 @@ func (r *Slices) remove(ctx context.Context, id schema.TableID, current func(sch
 	if !locked && r.IsIndexing(t.Storage()) {
 		return nil, txnerr.ErrBusy // to wait would only hold writers up
 	}
+	if a := r.Shards.archiver.Load(); a != nil {
+		if err := (*a).Prepare(ctx, t, r.selectSlices(t, what)); err != nil {
+			return nil, err
+		}
+	}
 	if err := r.callDropHook(ctx, t, r.selectSlices(t, what), false); err != nil {
 		return nil, err
 	}
@@ -154,7 +189,7 @@ func (r *Slices) remove(ctx context.Context, id schema.TableID, current func(sch
 			err = what.check(t)
 		}
 		if err == nil {
-			ids, err = r.expire(ctx, t, r.selectSlices(t, what), what.times(t))
+			ids, err = r.expire(ctx, t, what)
 		}
 	}
 	if err = errors.Join(err, unlock()); len(ids) == 0 || err != nil {
@@ -167,7 +202,8 @@ func (r *Slices) remove(ctx context.Context, id schema.TableID, current func(sch
 }
 
 // expire removes shards of a table, with its lock.
-func (r *Slices) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID, times read.TimeRange) ([]schema.ShardID, error) {
+func (r *Slices) expire(ctx context.Context, t *schema.Table, what removal) ([]schema.ShardID, error) {
+	ids := r.selectSlices(t, what)
 	if len(ids) == 0 {
 		return nil, nil
 	}
@@ -178,6 +214,10 @@ func (r *Slices) expire(ctx context.Context, t *schema.Table, ids []schema.Shard
 	if err := r.leaders.AwaitCommits(ctx, r.leaders.GroupsOf(id), id); err != nil {
 		return nil, err
 	}
+	ids, err := r.archived(ctx, t, ids, what)
+	if err != nil {
+		return nil, err
+	}
 	if err := r.callDropHook(ctx, t, ids, true); err != nil {
 		return nil, err
 	}
@@ -185,7 +225,7 @@ func (r *Slices) expire(ctx context.Context, t *schema.Table, ids []schema.Shard
 		return nil, err
 	}
 	view := r.Shards.Cluster.View()
-	whole, trimmed := splitMerged(view, t, ids, times)
+	whole, trimmed := splitMerged(view, t, ids, what.times(t))
 	return ids, r.Shards.Remove(ctx, id, append(whole, trimmed...))
 }
 

@@ -2,6 +2,7 @@ package cleanup
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replication/manager"
@@ -40,8 +41,9 @@ type ShardsOptions struct {
 // Shards measures and removes shards. It is safe for concurrent use.
 type Shards struct {
 	ShardsOptions
-	node    Coordinator
-	formers formers
+	node     Coordinator
+	formers  formers
+	archiver atomic.Pointer[Archiver]
 }
 
 // NewShards returns the Shards of a coordinator.

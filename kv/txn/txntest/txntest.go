@@ -31,6 +31,7 @@ type Node struct {
 	Cluster *cluster.Cluster
 	Data    *store.Store
 	Group   *replica.Group
+	Meta    *etcd.Store
 
 	t *testing.T
 }
@@ -44,6 +45,7 @@ func Start(t *testing.T, cache *store.Cache) *Node {
 	}
 	meta, err := etcd.Open(ctx, etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	closeLater(meta, err)
+	n.Meta = meta
 	n.Catalog, err = catalog.Open(ctx, meta, catalog.Options{})
 	closeLater(n.Catalog, err)
 	n.Cluster, err = cluster.Open(ctx, meta, cluster.Options{Groups: 1})

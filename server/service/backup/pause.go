@@ -33,6 +33,11 @@ func (p *planner) pauseDeletion() {
 			if (isCopy || hasRows && oldest <= t.RetainedFrom(p.Now)) && policy.PauseRetention(t) {
 				p.notes = append(p.notes, fmt.Sprintf("the retention of %s is paused, so that it drops no restored rows; RESET (retention_paused) resumes it", name))
 			}
+			if isCopy {
+				t.Archive = ""
+			} else if t.Archive != "" {
+				p.notes = append(p.notes, fmt.Sprintf("%s drops no slices until fasti.archive_slices is called for it again", name))
+			}
 			if ttl, expires := t.TTL(); expires && isCopy {
 				p.notes = append(p.notes, fmt.Sprintf("the rows of %s do not expire; SET (ttl_column = %s) makes them", name, format.String(format.Ident(t.Columns[ttl.Column].Name))))
 				id := ttl.Index.ID

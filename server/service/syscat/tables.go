@@ -38,6 +38,8 @@ type Tables struct {
 	RecoverGroups func(ctx context.Context, lost []schema.NodeID, dryRun bool) (report string, err error)
 	// Backups has the backup schedule. The node sets it too.
 	Backups *schedule.Service
+	// Archives describes the archives of tables. The node sets it too.
+	Archives Archives
 	// Feeds has the replication slots. The node sets it too.
 	Feeds *feed.Service
 	// Rules is the file of --hba-file, or nil. The node sets it too.
@@ -99,6 +101,9 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.addTimescaleCatalog()
 	t.addOwn(define(catalog.Fasti, "slots", slotColumns), eachSlot("", (*Reader).addSlot))
 	t.addOwn(define(catalog.Fasti, "background_work", workColumns), source{rows: (*Reader).workRows, live: true})
+	for _, d := range archiveViews() {
+		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
+	}
 	t.register(pgCatalog, slotSources())
 	t.register(pgCatalog, publicationSources())
 	t.register(pgCatalog, catalogSources())

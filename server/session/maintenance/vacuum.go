@@ -82,6 +82,8 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 			w := sqlerr.New(sqlerr.LockNotAvailable, "old rows of \"%s\" stay for now --- it is being written", t.Name)
 			w.Severity = "WARNING"
 			r.Notice(w)
+		case err != nil && t.Archive != "" && ctx.Err() == nil:
+			r.Notice(statement.Warning(sqlerr.Warning, "old rows of \""+t.Name+"\" stay for now --- they are not archived").WithDetail("%v", r.Translate(err)))
 		case err != nil:
 			return "", r.Translate(err)
 		}

@@ -59,6 +59,8 @@ type Engine struct {
 	TrustedClock func() time.Time
 	// Rollups refreshes continuous aggregates.
 	Rollups *rollup.Service
+	// Archives copies slices before they are dropped. It may be nil.
+	Archives Archives
 	// Kept keeps the rows of dropped tables. If it is nil, none are kept.
 	Kept *kept.Service
 	// DueSearches gets the queues that a statement has searched at a high cost, because their due index
@@ -84,6 +86,12 @@ type Engine struct {
 	sharedPlans sharedPlans
 	resting     restingBudget
 	bodies      plsyntax.Cache
+}
+
+// Archives is the part of slicearchive.Service that sessions use.
+type Archives interface {
+	Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, warning string, _ error)
+	Prepare(ctx context.Context, t *schema.Table, shards []schema.ShardID) error
 }
 
 // rows estimates the rows of a table from the last report of the leaders.

@@ -99,6 +99,9 @@ func (r *Runner) deleteDropped(ctx context.Context, p *Plan) error {
 			// Continuous aggregates outlive dropped slices, but would follow a DELETE.
 			return sqlerr.NotSupported("using a table of a continuous aggregate after drop_chunks in the same transaction")
 		}
+		if t := r.View().TableByID(d.table.ID); t.Archive != "" { // deleted rows never reach the archive
+			return sqlerr.NotSupported("using a table with an archive after drop_chunks in the same transaction")
+		}
 		d.deleted, d.deletedBy = true, r.tx.statements // the DELETE comes here too
 		statement := func() foreignkey.Statement { return d.deleteStatement(r.View().TableByID(d.table.ID)) }
 		if err := r.runInternal(ctx, statement, func(*vector.Batch) {}); err != nil {

@@ -29,7 +29,7 @@ const maxDepth = 4
 // secretWords make a text sensitive, also as a part of a longer word.
 var secretWords = [...]string{
 	"passw", "pwd", "secret", "credential", "access_key", "accesskey", "crypt(", "encrypt", "decrypt", "hmac",
-	"scram-sha", "s3://", "schedule_backups", "token", "api_key", "apikey",
+	"scram-sha", "s3://", "schedule_backups", "archive_slices", "token", "api_key", "apikey",
 }
 
 // roleCommand finds SQL about a role in a string, where the word PASSWORD may be misspelled or in another piece.

@@ -102,3 +102,9 @@ func (s Selection) explainAbsence(ctx context.Context, p place.Place) error {
 	}
 	return errors.New("there is no backup in this place")
 }
+
+// HasBackups reports whether a place has a complete backup.
+func HasBackups(ctx context.Context, p place.Place) (bool, error) {
+	ids, err := listIDs(ctx, p, completeFolder)
+	return len(ids) > 0, err
+}

@@ -70,7 +70,7 @@ func Open(ctx context.Context, location string, o S3Options) (Place, error) {
 	return nil, fmt.Errorf("%s:// is not supported; use a directory or s3://BUCKET/PREFIX", scheme)
 }
 
-var validName = regexp.MustCompile(`^[a-z]+/[0-9A-Za-z][0-9A-Za-z.-]*$`)
+var validName = regexp.MustCompile(`^[\w-][\w.-]*/[\w-][\w.-]*$`)
 
 func checkName(name string) error {
 	if !validName.MatchString(name) {

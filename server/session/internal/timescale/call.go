@@ -25,6 +25,7 @@ var implementations = map[string]implementation{
 	"add_job":                AddJob,
 	"alter_job":              alterJob,
 	"show_chunks":            showChunks,
+	"archive_slices":         archiveSlices,
 	"drop_chunks":            dropChunks,
 	"compress_chunk":         compressChunk,
 	"recompress_chunk":       compressChunk,

@@ -66,6 +66,9 @@ func dropChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error)
 			return nil, err
 		}
 		if locked != t.Storage() {
+			if err := archiveAhead(r, q, t, starts); err != nil {
+				return nil, err
+			}
 			// The table may change while the lock is awaited, so the chunks are selected again.
 			if err := r.LockForDrop(q.Go, t); err != nil {
 				return nil, err

@@ -95,6 +95,9 @@ func usableTimeFunction(r Session, c *ddl.Call, t *schema.Table) (*ddl.TimeFunct
 		if err := cmp.Or(checkMayDropChunks(r, t), r.CheckNotWrittenByCaller(c, t.Storage())); err != nil {
 			return nil, err
 		}
+		if t.Archive != "" {
+			return nil, sqlerr.NotSupported("drop_chunks with a time partitioning function and an archive")
+		}
 		if len(a.View.RollupsOn(schema.ObjectID(t.ID))) > 0 { // they would follow the DELETE
 			return nil, sqlerr.NotSupported("drop_chunks with a time partitioning function and continuous aggregates")
 		}

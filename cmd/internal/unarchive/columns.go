@@ -1,0 +1,86 @@
+package unarchive
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// column is a column of a file or of the restored table.
+type column struct {
+	name, sqlType string
+	// id is the column's ID in the table from which the file was written.
+	id int
+}
+
+// mergeColumns returns the columns of a table that holds the rows of all sources, and sets the targets of
+// each. The sources are ordered from the newest to the oldest, so a renamed column gets its last name.
+func mergeColumns(sources []*source) (merged []column) {
+	type identity struct {
+		origin string
+		id     int
+	}
+	known := map[identity]int{}
+	named := func(name string) int { return slices.IndexFunc(merged, func(c column) bool { return c.name == name }) }
+	for _, s := range sources {
+		s.targets = slices.Repeat([]int{-1}, len(s.columns))
+		for i, c := range s.columns {
+			if target, ok := known[identity{s.Origin, c.id}]; ok && !slices.Contains(s.targets, target) {
+				s.targets[i] = target
+			}
+		}
+		for i, c := range s.columns {
+			// A column that was dropped later, or is one of a predecessor, is matched by its name.
+			for n, base := 1, c.name; s.targets[i] < 0; n++ {
+				switch target := named(c.name); {
+				case target < 0:
+					s.targets[i], merged = len(merged), append(merged, c)
+				case !slices.Contains(s.targets, target):
+					s.targets[i] = target
+				default:
+					c.name = fmt.Sprintf("%s_%d", strings.ToValidUTF8(base[:min(len(base), 56)], ""), n)
+				}
+			}
+			target := &merged[s.targets[i]]
+			known[identity{s.Origin, c.id}], target.sqlType = s.targets[i], commonType(target.sqlType, c.sqlType)
+		}
+	}
+	return merged
+}
+
+var typeModifier = regexp.MustCompile(`\(.*\)`)
+
+// widenings lists types so that each holds all values of those before it.
+var widenings = [][]string{
+	{"smallint", "integer", "bigint", "numeric"},
+	{"smallint", "real", "double precision"},
+	{"integer", "double precision"},
+	{"date", "timestamp without time zone", "timestamp with time zone"},
+	{"jsonb", "json"},
+}
+
+// commonType returns a type that holds the values of two others.
+func commonType(a, b string) string {
+	if a == b {
+		return a
+	}
+	a, b = typeModifier.ReplaceAllString(a, ""), typeModifier.ReplaceAllString(b, "")
+	if a == b && !strings.HasPrefix(a, "character") && !strings.HasPrefix(a, "bit") { // their default length may be 1
+		return a
+	}
+	for _, list := range widenings {
+		if i, j := slices.Index(list, a), slices.Index(list, b); i >= 0 && j >= 0 {
+			return list[max(i, j)]
+		}
+	}
+	isNumber := func(t string) bool { return slices.Contains(widenings[0], t) || slices.Contains(widenings[1], t) }
+	if isNumber(a) && isNumber(b) {
+		return "numeric"
+	}
+	return "text"
+}
+
+// newestFirst orders sources for mergeColumns.
+func newestFirst(a, b *source) int { return cmp.Compare(b.Snapshot, a.Snapshot) }

@@ -1,0 +1,31 @@
+// Package slicearchive writes the rows of slices to a directory or a bucket as Parquet, before retention
+// or drop_chunks removes them. It is the cleanup.Archiver of a node. Package shelf describes the files.
+//
+// # Each row exactly once
+//
+// A piece is the files with the rows of some neighbouring slices at one snapshot. It is pending from
+// before its first file until its slices are gone:
+//
+//  1. Prepare records the piece, writes its files, reads each back, and records that it is complete.
+//     Writers go on meanwhile.
+//  2. Confirm runs under the table's lock. It checks that the slices have no commit after the snapshot,
+//     and flags the piece as dropping. It does not touch the place.
+//  3. The caller marks the slices as expired in the metadata. That is the commit point.
+//  4. Settle forgets the piece, whose files are then final. Only afterwards does the metadata forget the
+//     slices, and only then can a late row create one of them again. That row gets a piece of its own.
+//
+// A crash thus leaves no doubt. A flagged piece with expired slices is final. A pending piece without any
+// still has its rows in the table: the next Prepare uses it again if they are unchanged, and otherwise
+// abandons it and deletes its files before it writes new ones. Only Confirm takes a flag back, because
+// only the holder of the table's lock knows that nobody is between steps 2 and 3.
+//
+// Every step is a compare-and-swap of the archive's record, so two nodes cannot both go on with a piece. An
+// advisory lock only spares them wasted work. No name is used twice, so a stalled node overwrites nothing.
+// Sweep deletes the files of an abandoned piece once more, in case such a node has added one.
+//
+// # Storage
+//
+// The key /archive/TOKEN of the metadata store holds a record as JSON, in a schema.AppendRecord of
+// version 1. The record is the permission to write a folder. It names the table by its ID and is not part
+// of the catalog, so a table from a dump or a backup has none, and keeps its slices until Claim is called.
+package slicearchive

@@ -1,0 +1,168 @@
+package slicearchive
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	recordPrefix  = "/archive/"
+	recordVersion = 1
+)
+
+// Store is the part of the metadata store that a Service uses.
+type Store interface {
+	List(ctx context.Context, prefixes ...string) ([]etcd.KV, int64, error)
+	Txn(ctx context.Context, t etcd.Txn) (etcd.TxnResult, error)
+	Retry(ctx context.Context, f func(context.Context) error) error
+}
+
+// record is the state of one folder. It outlives its table, so that a successor can go on there.
+type record struct {
+	// Token and Pass are those of the folder's label, whose Pass may lag behind.
+	Token string `json:"token"`
+	Pass  int64  `json:"pass"`
+	// Cluster is the ID of the cluster that may use the record, or "" in the copy of a node.
+	Cluster string         `json:"cluster"`
+	Table   schema.TableID `json:"table"`
+	Place   string         `json:"place"`
+	Folder  string         `json:"folder"`
+	// Pending has at most maxPending pieces, in no order.
+	Pending   []piece     `json:"pending,omitempty"`
+	Abandoned []abandoned `json:"abandoned,omitempty"`
+	// Failure is the error of the last Prepare, or "".
+	Failure string `json:"failure,omitempty"`
+
+	modRev int64
+}
+
+// piece describes files whose rows may still be in the table.
+type piece struct {
+	ID      string         `json:"id"`
+	Storage schema.TableID `json:"storage"`
+	Begun   time.Time      `json:"begun"`
+	// Snapshot is 0 until all files are verified. The following fields are set together with it.
+	Snapshot schema.Timestamp `json:"snapshot,omitempty"`
+	// The slices lie in [From, Before), and Digest identifies their starts.
+	From   int64  `json:"from,omitempty"`
+	Before int64  `json:"before,omitempty"`
+	Digest uint64 `json:"digest,omitempty"`
+	Files  int    `json:"files,omitempty"`
+	// IsDropping is the flag that Confirm sets.
+	IsDropping bool `json:"dropping,omitempty"`
+}
+
+func (p *piece) overlaps(from, before int64) bool { return p.From < before && from < p.Before }
+
+// abandoned names a piece whose files have to be deleted.
+type abandoned struct {
+	ID    string    `json:"id"`
+	Since time.Time `json:"since"`
+	// IsDeleted says that they have been deleted once.
+	IsDeleted bool `json:"deleted,omitempty"`
+}
+
+// abandon gives up the pending pieces that fit and are not flagged.
+func (r *record) abandon(now time.Time, fits func(piece) bool) {
+	r.Pending = slices.DeleteFunc(r.Pending, func(p piece) bool {
+		isAbandoned := !p.IsDropping && fits(p)
+		if isAbandoned {
+			r.Abandoned = append(r.Abandoned, abandoned{ID: p.ID, Since: now})
+		}
+		return isAbandoned
+	})
+}
+
+func (r *record) isAbandoned(id string) bool {
+	return slices.ContainsFunc(r.Abandoned, func(a abandoned) bool { return a.ID == id })
+}
+
+// isFinal reports whether the rows of a piece in the folder have left their table.
+func (r *record) isFinal(id string) bool {
+	return !r.isAbandoned(id) && !slices.ContainsFunc(r.Pending, func(p piece) bool { return p.ID == id })
+}
+
+// path returns the folder as a user writes it.
+func (r *record) path() string { return strings.TrimRight(r.Place, "/") + "/" + r.Folder }
+
+// load returns the records whose tokens begin with a prefix.
+func (s *Service) load(ctx context.Context, prefix string) ([]*record, error) {
+	kvs, _, err := s.Store.List(ctx, recordPrefix+prefix)
+	if err != nil {
+		return nil, err
+	}
+	records := make([]*record, len(kvs))
+	for i, kv := range kvs {
+		records[i] = &record{modRev: kv.ModRev}
+		_, body, err := schema.OpenRecord(kv.Value, recordVersion)
+		if err == nil {
+			err = json.Unmarshal(body, records[i])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("decode %s: %w", kv.Key, err)
+		}
+	}
+	return records, nil
+}
+
+// loadOwn returns the records that this cluster may use.
+func (s *Service) loadOwn(ctx context.Context) ([]*record, error) {
+	records, err := s.load(ctx, "")
+	cluster := s.Cluster.View().ClusterID()
+	return slices.DeleteFunc(records, func(r *record) bool { return r.Cluster != cluster }), err
+}
+
+// recordOf returns the record that lets a table write to a place, or nil.
+func recordOf(records []*record, table schema.TableID, location string) *record {
+	if i := slices.IndexFunc(records, func(r *record) bool { return r.Table == table && r.Place == location }); i >= 0 {
+		return records[i]
+	}
+	return nil
+}
+
+func (r *record) encode() ([]byte, error) {
+	body, err := json.Marshal(r)
+	return schema.AppendRecord(nil, recordVersion, func(b []byte) []byte { return append(b, body...) }), err
+}
+
+var errReplaced = errors.New("the archive was claimed again meanwhile")
+
+// update changes a record atomically, and leaves the result in r. It fails if the record has passed to
+// another table. change may be called again, and then sees its own change after a write of unknown outcome.
+func (s *Service) update(ctx context.Context, r *record, change func(*record) error) error {
+	return s.Store.Retry(ctx, func(ctx context.Context) error {
+		stored, err := s.load(ctx, r.Token)
+		if err != nil {
+			return err
+		}
+		if len(stored) != 1 || stored[0].Table != r.Table {
+			return errReplaced
+		}
+		next := stored[0]
+		before, err := next.encode()
+		if err := errors.Join(err, change(next)); err != nil {
+			return err
+		}
+		after, err := next.encode()
+		if err == nil && !slices.Equal(before, after) {
+			key := recordPrefix + r.Token
+			var result etcd.TxnResult
+			result, err = s.Store.Txn(ctx, etcd.Txn{If: []etcd.Cond{{Key: key, ModRev: next.modRev}}, Then: []etcd.Op{etcd.Put(key, after)}})
+			if err == nil && !result.OK {
+				err = etcd.ErrConflict
+			}
+		}
+		if err == nil {
+			*r = *next
+		}
+		return err
+	})
+}
