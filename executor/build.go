@@ -261,8 +261,6 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		l := lock.New(in, b.env.Txn, n, b.env.analysis.On(n))
 		if b.env.Cursor != nil {
 			l.ResumeAfterConflicts(b.env.Cursor, func() (op.Operator, error) { return b.build(n.Input) })
-		} else if b.env.LockAtLeader != nil && b.env.Profile == nil {
-			return b.env.LockAtLeader(n, b.env.analysis.On(n), l), nil
 		}
 		return l, nil
 	case *physical.ProjectSet:

@@ -47,8 +47,7 @@ type Env struct {
 	// Pushdown runs parts of the plan on the nodes that lead their shards. If it is nil, the whole
 	// plan runs here and scans fetch raw columns.
 	Pushdown *fragment.Coordinator
-	// LockAtLeader, unless nil, may wrap the operator of a Lock, so that the leader of its rows runs it.
-	LockAtLeader func(n *physical.Lock, wanted *op.Demand, local op.Operator) op.Operator
+
 	// Demand is set by a caller that may not take all rows of the plan.
 	Demand *op.Demand
 	// MayEndEarly says that of a plan without side effects too, which needs no Demand.

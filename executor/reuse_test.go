@@ -36,7 +36,7 @@ var builtForEachRun = map[string][]string{
 	"it builds the operators below it while it runs, so keeping it would save little": {
 		"join.PerRange", "values.Recursive", "values.Steps", "values.WorkScan",
 	},
-	"it only sends the plan to another node, which keeps the operators":    {"delegate.remote"},
+
 	"its provider shows the catalog or the transition tables of one run":   {"values.Virtual"},
 	"it returns a row for each bucket of a time range, and those are many": {"gapfill.GapFill"},
 	"a plan of DDL runs only once":                                         {"ddl.CreateAs", "ddl.statement", "trigger.truncate"},

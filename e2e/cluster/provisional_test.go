@@ -32,7 +32,7 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 	}
 
 	// Each statement sees the one before it, whichever node has run that.
-	before, n := total("fasti_fragments_total"), 0
+	before, n := total("fasti_forwarded_statements_total"), 0
 	for range 10 {
 		for i, x := range s {
 			n++
@@ -40,7 +40,7 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 			require.Equal(t, fmt.Sprint(n), s[(i+1)%len(s)].run("SELECT n FROM tasks WHERE id = 0"))
 		}
 	}
-	require.Greater(t, total("fasti_fragments_total"), before, "no statement has run on its leader")
+	require.Greater(t, total("fasti_forwarded_statements_total"), before, "no statement has run on its leader")
 
 	// In a block, a statement that has waited for its row goes on without a restart, through any node.
 	before = total("fasti_statement_retries_total")
@@ -120,7 +120,7 @@ func testEmptyTable(t *testing.T, c *fastitest.Cluster) {
 			AND NOT EXISTS (SELECT FROM pauses%d FOR UPDATE SKIP LOCKED) RETURNING tries`, i)
 		delegated := func() (sum float64) {
 			for _, n := range c.Nodes {
-				sum += n.Metric(t, "fasti_fragments_total")
+				sum += n.Metric(t, "fasti_forwarded_statements_total")
 			}
 			return sum
 		}

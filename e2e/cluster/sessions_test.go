@@ -138,8 +138,8 @@ func testSequences(t *testing.T, c *fastitest.Cluster) {
 	require.Equal(t, "3", s[1].run("INSERT INTO ids DEFAULT VALUES RETURNING id"))
 
 	s[0].run("CREATE SEQUENCE cached CACHE 10")
-	// In a transaction block, the statements are not forwarded to the manager, which caches nothing.
-	require.Equal(t, "1", s[3].run("BEGIN; SELECT nextval('cached')"))
+	// The manager caches nothing, so the statements have to stay on their node.
+	require.Equal(t, "1", s[3].run("BEGIN; SET LOCAL fasti.forward = off; SELECT nextval('cached')"))
 	require.Equal(t, "11", s[0].run("SELECT nextval('cached')"))
 	require.Equal(t, "2", s[3].run("SELECT nextval('cached')"))
 	s[3].run("COMMIT")

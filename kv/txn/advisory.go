@@ -35,8 +35,8 @@ type Advisory struct {
 	// term is that of the system group in which the locks were granted, and 0 while there are none.
 	term atomic.Uint64
 	lost func()
-	// isGuest is set by Guest.Advisory.
-	isGuest bool
+	// isGuest is set for a Guest. isBorrowed says that its locks are those of its origin, which outlast it.
+	isGuest, isBorrowed bool
 	// listed is what pg_locks shows.
 	listed advisoryList
 
@@ -74,6 +74,13 @@ func (a *Advisory) group() *route.Group { return a.db.leader(schema.SystemGroup)
 
 // HoldsAny reports whether the session has any lock.
 func (a *Advisory) HoldsAny() bool { return a.term.Load() != 0 }
+
+// HoldsBeyondTransaction reports whether the session has a lock that outlasts its transaction.
+func (a *Advisory) HoldsBeyondTransaction() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.held) > 0
+}
 
 // endedBefore reports whether the session has locks of a term before the given one.
 func (a *Advisory) endedBefore(term uint64) bool {
@@ -262,13 +269,13 @@ func (a *Advisory) Undo() error {
 func (a *Advisory) Close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.used {
+	defer a.db.unregister(a.owner)
+	if !a.used || a.isBorrowed {
 		return
 	}
 	ctx, cancel := context.WithTimeout(a.db.halted, unlockTimeout)
 	defer cancel()
 	_ = a.group().Unlock(ctx, a.owner, advisorySession) // else the leader finds the session gone
-	a.db.unregister(a.owner)
 }
 
 // release releases what a transaction took at its level from or above.

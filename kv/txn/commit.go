@@ -56,9 +56,6 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	if t.done {
 		return ErrDone
 	}
-	if d := t.provisional.delegated(); d != nil {
-		return d.end(ctx, true)
-	}
 	if err := cmp.Or(t.broken, t.doomed); err != nil {
 		_ = t.abandon(ctx) // the groups will learn it; the cause counts
 		return err
@@ -253,10 +250,7 @@ func (t *Txn) versions() (list []replica.TableVersion) {
 // attempt returns the timestamp by which groups tell whether they may have forgotten
 // the transaction. It precedes any request that could commit it.
 func (t *Txn) attempt(ctx context.Context, anchor *route.Group) (schema.Timestamp, error) {
-	switch {
-	case t.provisional.isVisiting():
-		return t.provisional.attempt, nil
-	case t.guest != nil:
+	if t.guest != nil {
 		return t.guest.announce(ctx, t, anchor)
 	}
 	return t.freshAttempt(ctx)
@@ -446,21 +440,11 @@ func (t *Txn) prepare(ctx context.Context, parts []participant, common replica.P
 // and find its locks free. So the transaction is then aborted explicitly, and the first decision in
 // the group's log counts.
 func (t *Txn) learn(g *route.Group, attempt schema.Timestamp, again func(context.Context) (replica.Outcome, error)) (replica.Outcome, error) {
-	return t.learnWithin(learnTimeout, g, attempt, again)
-}
-
-// abortDoubted asks a group to record an abort, and returns the first decision in its log.
-func (t *Txn) abortDoubted(ctx context.Context, g *route.Group, attempt schema.Timestamp) (replica.Outcome, error) {
-	return g.DecideWith(ctx, replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Doubted: true})
-}
-
-// learnWithin is learn with another limit than learnTimeout.
-func (t *Txn) learnWithin(
-	limit time.Duration, g *route.Group, attempt schema.Timestamp, again func(context.Context) (replica.Outcome, error),
-) (replica.Outcome, error) {
-	ctx, cancel := context.WithTimeout(t.db.halted, limit)
+	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
 	defer cancel()
-	abort := func(ctx context.Context) (replica.Outcome, error) { return t.abortDoubted(ctx, g, attempt) }
+	abort := func(ctx context.Context) (replica.Outcome, error) {
+		return g.DecideWith(ctx, replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Doubted: true})
+	}
 	hopeless := func(err error) bool { return errors.Is(err, replica.ErrExpired) || errors.Is(err, replica.ErrClosed) }
 	for {
 		o, err := again(ctx)

@@ -276,10 +276,10 @@ type DB struct {
 	validation readset.Env
 
 	spareTables sync.Pool // of *table
-	queryQueues sync.Map  // schema.NodeID → *queryQueue
-	resolver    resolver
-	states      stateKeeper
-	lookahead   lookahead.Predictor
+
+	resolver  resolver
+	states    stateKeeper
+	lookahead lookahead.Predictor
 
 	exports  exports
 	xids     xids

@@ -14,14 +14,15 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// A client's node, its origin, may forward a whole transaction to the manager. This file is the origin's
-// side, and guest.go the manager's. doc_statements.go has the proof, under "Forwarded statements".
+// A client's node, its origin, may forward a statement to the leader of its rows. This file is the origin's
+// side, and guest.go the leader's. doc_statements.go has the proof, under "Forwarded statements".
 //
-// It is one stream, on which the manager sends:
+// It is one stream, on which the leader sends:
 //
 //	forwardCommitting   before each commit: whether it waits for an answer, a commitName, and the job's reply
 //	forwardCommitted    last: that reply stands; the rest is a new ticket and a recent timestamp
-//	forwardAnswered     last: nothing is committed; the same, then the terms to witness, and the job's reply
+//	forwardAnswered     last: nothing is committed; the same, then what the origin has to confirm, the state of
+//	                    a lent transaction, and the job's reply
 const (
 	methodForward       = "forward.run"
 	methodCancelForward = "forward.cancel"
@@ -33,8 +34,25 @@ const (
 	forwardAnswered
 )
 
-// ErrNotForwarded means that a forwarded job has committed nothing and never will, so its origin may run it.
-var ErrNotForwarded = errors.New("txn: the manager has not run the statement")
+var (
+	// ErrNotForwarded means that a forwarded job has had no effect and never will, so its origin may run it.
+	ErrNotForwarded = errors.New("txn: the leader has not run the statement")
+	// ErrNeedsOrigin ends a forwarded job that only its own node can run.
+	ErrNeedsOrigin = errors.New("txn: only the client's own node can run this")
+)
+
+// Job is a statement for another node.
+type Job struct {
+	// Group is the one whose leader runs the job. The system group stands for that of the small tables.
+	Group schema.GroupID
+	Data  []byte
+	// Txn is the transaction that the statement belongs to, which MayLend. It is nil for autocommit.
+	Txn *Txn
+	// MayWrite is false for a job that is certain to write and lock nothing.
+	MayWrite bool
+	// IsLikelyRead saves a round trip if the job writes nothing, and wastes a timestamp if it does.
+	IsLikelyRead bool
+}
 
 // commitName is what it takes to ask for the outcome of a commit, or to prevent it.
 type commitName struct {
@@ -53,19 +71,19 @@ func readCommitName(r *wire.Reader) commitName {
 	return commitName{route.ReadTxnID(r), route.ReadGroupID(r), route.ReadTimestamp(r)}
 }
 
-// tickets holds unused transaction IDs of the manager. Each forwarded job takes one and brings one back, so
-// there are at most as many as have ever run at once.
+// tickets holds unused transaction IDs of other nodes. Each forwarded job takes one and brings one back, so
+// there are at most as many as have ever run at once on each.
 type tickets struct {
 	mu  sync.Mutex
-	ids []replica.TxnID
+	ids map[schema.NodeID][]replica.TxnID
 }
 
 // take returns the zero ID if there is none.
-func (t *tickets) take() (id replica.TxnID) {
+func (t *tickets) take(node schema.NodeID) (id replica.TxnID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := len(t.ids); n > 0 {
-		id, t.ids = t.ids[n-1], t.ids[:n-1]
+	if ids := t.ids[node]; len(ids) > 0 {
+		id, t.ids[node] = ids[len(ids)-1], ids[:len(ids)-1]
 	}
 	return id
 }
@@ -73,12 +91,15 @@ func (t *tickets) take() (id replica.TxnID) {
 func (t *tickets) put(id replica.TxnID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ids = append(t.ids, id)
+	if t.ids == nil {
+		t.ids = map[schema.NodeID][]replica.TxnID{}
+	}
+	t.ids[id.Node()] = append(t.ids[id.Node()], id)
 }
 
-// MayForward reports whether Forward can be of use: another node is the manager, and has answered lately.
+// MayForward reports whether there are other nodes that take jobs, and the manager has answered lately.
 func (db *DB) MayForward() bool {
-	if !db.shared() || db.leader(schema.SystemGroup).Local() != nil || db.opts.Cluster.View().Level() < cluster.LevelForwarding {
+	if !db.shared() || db.opts.Cluster.View().Level() < cluster.LevelForwarding {
 		return false
 	}
 	// A node that is cut off could not learn the outcome, where a statement of its own fails for certain.
@@ -86,68 +107,91 @@ func (db *DB) MayForward() bool {
 	return heard != nil && time.Since(*heard) < heardWithin
 }
 
+// Leads reports whether this node leads a group.
+func (db *DB) Leads(id schema.GroupID) bool { return db.leader(id).Local() != nil }
+
 // forwarding is the origin's state of one job.
 type forwarding struct {
 	db   *DB
+	job  *Job
 	id   replica.TxnID // of the request
 	node schema.NodeID
-	// pending names the only commit that the manager may have begun, unless its txn is zero.
+	loan *loan // nil for autocommit
+	// stamp was taken after the job had begun, or is the zero value.
+	stamp readerStamp
+	// pending names the only commit that the leader may have begun, unless its txn is zero.
 	pending commitName
 	// reply is the one that stands if that commit has succeeded, or nil if it has not arrived.
 	reply []byte
 }
 
-// Forward has the manager run a job, and returns its reply. The error is ErrNotForwarded or ErrUnknown.
-// mayWrite is false for a job that is certain to commit nothing.
+// Forward has a leader run a job, and returns its reply. The error is ErrNotForwarded, ErrUnknown, or one that
+// has ended a lent transaction.
 //
-// The end of ctx cancels the job at the manager. Forward still waits for the reply, because the job may have committed.
-func (db *DB) Forward(ctx context.Context, job []byte, mayWrite bool) ([]byte, error) {
-	system := db.leader(schema.SystemGroup)
-	node, err := system.Leader(ctx)
-	if err != nil {
+// The end of ctx cancels the job at the leader. Forward still waits for the reply, because the job may have committed.
+func (db *DB) Forward(ctx context.Context, job *Job) ([]byte, error) {
+	group := db.leader(job.Group)
+	node, err := group.Leader(ctx)
+	if err != nil || node == db.opts.Node {
 		return nil, ErrNotForwarded
 	}
-	f := &forwarding{db: db, id: db.ids.Next(), node: node}
-	if mayWrite {
-		f.pending = commitName{db.tickets.take(), cluster.HomeGroup(db.opts.Cluster.View().Groups()), db.readers.last()}
+	f := &forwarding{db: db, job: job, id: db.ids.Next(), node: node}
+	if job.MayWrite && job.Txn == nil {
+		f.pending = commitName{db.tickets.take(node), job.Group, db.readers.last()}
+		if job.Group == schema.SystemGroup {
+			f.pending.anchor = cluster.HomeGroup(db.opts.Cluster.View().Groups())
+		}
 	}
-	w := wire.Writer{B: make([]byte, 0, 64+len(job))}
+	w := wire.Writer{B: make([]byte, 0, 128+len(job.Data))}
 	w.Raw(f.id[:])
 	f.pending.write(&w)
-	w.Raw(job)
+	w.Bytes(job.Data)
+	if w.Bool(job.Txn != nil); job.Txn != nil {
+		f.loan = job.Txn.lend(&w, job.MayWrite)
+	}
 
 	streaming, hangUp := context.WithCancelCause(wire.Brief(context.WithoutCancel(ctx)))
 	defer hangUp(nil)
-	defer system.Watch(streaming, node, hangUp)()
+	defer group.Watch(streaming, node, hangUp)()
 	defer context.AfterFunc(ctx, func() { f.cancel(streaming, hangUp) })()
-	reply, err := f.exchange(streaming, w.B)
+	last, err := f.exchange(ctx, streaming, w.B)
 	switch {
-	case err == nil || errors.Is(err, ErrNotForwarded):
-		return reply, err
-	case errors.Is(err, wire.ErrUnreachable) || f.pending.txn == replica.TxnID{}:
+	case err == nil:
+		return f.finish(ctx, last)
+	case errors.Is(err, wire.ErrUnreachable) || !job.MayWrite:
+		return nil, ErrNotForwarded
+	case f.loan != nil:
+		return nil, f.loan.abandon()
+	case f.pending.txn == replica.TxnID{}:
 		return nil, ErrNotForwarded
 	}
 	hangUp(nil)
 	return f.learn()
 }
 
-// exchange sends the request, and reads the stream to its end.
-func (f *forwarding) exchange(ctx context.Context, request []byte) ([]byte, error) {
-	stream, err := f.db.Network().Stream(ctx, f.node, methodForward, request)
+// exchange sends the request, and returns the last message of the stream.
+func (f *forwarding) exchange(ctx, streaming context.Context, request []byte) ([]byte, error) {
+	stream, err := f.db.Network().Stream(streaming, f.node, methodForward, request)
 	if err != nil {
 		return nil, err
 	}
 	defer stream.Close()
+	if f.job.IsLikelyRead && f.job.Txn == nil {
+		// Any leader but the manager leaves the check of its metadata to this node, and the oracle can answer meanwhile.
+		if manager, err := f.db.leader(schema.SystemGroup).Leader(ctx); err == nil && manager != f.node {
+			f.stamp, _ = f.db.stampForReader(ctx, 1) // confirmBasis tries again
+		}
+	}
 	for {
 		message, err := stream.Recv()
 		if err != nil {
 			return nil, err
 		}
 		r := wire.NewReader(message)
-		if kind := r.Uint(); kind != forwardCommitting {
-			return f.finish(kind, r)
+		if r.Uint() != forwardCommitting {
+			return message, nil
 		}
-		// The manager sends this only when all its earlier commits have failed.
+		// The leader sends this only when all its earlier commits have failed.
 		awaitsAnswer, name, reply := r.Bool(), readCommitName(r), r.Rest()
 		if r.Err() != nil {
 			return nil, r.Err()
@@ -161,32 +205,51 @@ func (f *forwarding) exchange(ctx context.Context, request []byte) ([]byte, erro
 }
 
 // finish reads the last message.
-func (f *forwarding) finish(kind uint64, r *wire.Reader) ([]byte, error) {
-	ticket, stamp := route.ReadTxnID(r), route.ReadTimestamp(r)
+func (f *forwarding) finish(ctx context.Context, message []byte) ([]byte, error) {
+	r := wire.NewReader(message)
+	kind, ticket, stamp := r.Uint(), route.ReadTxnID(r), route.ReadTimestamp(r)
 	if r.Err() != nil {
-		return nil, r.Err()
+		return nil, fmt.Errorf("%w: %w", ErrUnknown, r.Err())
 	}
-	if f.pending.anchor != schema.SystemGroup { // only a job that may write has asked for a ticket
+	if f.pending.anchor != schema.SystemGroup { // only a job that may commit has asked for a ticket
 		f.db.tickets.put(ticket)
 	}
 	f.db.readers.lift(stamp)
 	if kind == forwardCommitted {
 		return f.reply, nil
 	}
-	isWitnessed := true
+	isConfirmed := !f.db.opts.Peers.Registry.View().Banned(f.node)
 	for range r.Len() {
 		id, witness := route.ReadTarget(r)
 		g := f.db.opts.Host.Group(id)
-		isWitnessed = isWitnessed && g != nil && g.Witness() == witness
+		isConfirmed = isConfirmed && g != nil && g.Witness() == witness
 	}
-	reply := r.Rest()
-	if !isWitnessed || r.Err() != nil || f.db.opts.Peers.Registry.View().Banned(f.node) {
+	if r.Bool() {
+		basis, readTS := route.ReadBasis(r), route.ReadTimestamp(r)
+		isConfirmed = isConfirmed && f.confirmBasis(ctx, basis, readTS)
+	}
+	state, reply := r.Bytes(), r.Rest()
+	isConfirmed = isConfirmed && len(reply) > 0 && r.Err() == nil
+	if f.loan != nil {
+		return reply, f.loan.takeBack(ctx, wire.NewReader(state), isConfirmed)
+	}
+	if !isConfirmed {
 		return nil, ErrNotForwarded
 	}
 	return reply, nil
 }
 
-// cancel asks the manager to cancel the job, until the stream has ended. One call would not do, because it may
+// confirmBasis reports whether a provisional statement has used current metadata. That takes a timestamp at or above
+// the statement's: it may have read rows that came with a later change of the catalog, or missed rows in later shards.
+func (f *forwarding) confirmBasis(ctx context.Context, basis *replica.Basis, readTS schema.Timestamp) bool {
+	var err error
+	if f.stamp.view == nil || readTS > f.stamp.first {
+		f.stamp, err = f.db.stampForReader(ctx, 1)
+	}
+	return err == nil && f.db.isCurrent(basis, f.stamp.view)
+}
+
+// cancel asks the leader to cancel the job, until the stream has ended. One call would not do, because it may
 // overtake the request. It gives the stream up after learnTimeout.
 func (f *forwarding) cancel(streaming context.Context, hangUp context.CancelCauseFunc) {
 	defer hangUp(nil)
@@ -205,7 +268,7 @@ func (f *forwarding) cancel(streaming context.Context, hangUp context.CancelCaus
 	}
 }
 
-// learn finds the outcome after the stream has broken. The manager may commit yet, so it asks the anchor to
+// learn finds the outcome after the stream has broken. The leader may commit yet, so it asks the anchor to
 // record an abort, and the first decision stands.
 func (f *forwarding) learn() ([]byte, error) {
 	t := &Txn{db: f.db, id: f.pending.txn}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -25,7 +26,9 @@ type Guest struct {
 	db     *DB
 	origin schema.NodeID
 	pipe   wire.Pipe
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
+	// loan is nil unless the origin has lent its transaction.
+	loan *borrowed
 	// ticket names the commit that the origin expects, and arrived is when it came. hasBegun says that a
 	// transaction has got its ID.
 	ticket   commitName
@@ -35,8 +38,11 @@ type Guest struct {
 	reply []byte
 	// isAnnounced says that reply has been sent with a commit.
 	isAnnounced bool
-	// witnessed has the terms that the origin has to confirm.
+	// witnessed has the terms that the origin has to confirm. basis, unless nil, is the metadata that it has
+	// to confirm for a provisional statement that has read at readTS.
 	witnessed []witnessedTerm
+	basis     *replica.Basis
+	readTS    schema.Timestamp
 }
 
 type witnessedTerm struct {
@@ -56,23 +62,29 @@ func (db *DB) ServeForwarded(run func(ctx context.Context, g *Guest, job []byte)
 		r := wire.NewReader(request)
 		id := route.ReadTxnID(r)
 		g := &Guest{db: db, origin: id.Node(), pipe: pipe, ticket: readCommitName(r), arrived: time.Now()}
-		job := r.Rest()
+		job, isLent := r.Bytes(), r.Bool()
 		if r.Err() != nil {
 			return nil, r.Err()
 		}
-		ctx, g.cancel = context.WithCancel(ctx)
-		defer g.cancel()
+		ctx, g.cancel = context.WithCancelCause(ctx)
+		defer g.cancel(nil)
 		running.Store(id, g)
 		defer running.Delete(id)
-		if err := run(ctx, g, job); err != nil {
+		var state wire.Writer
+		if isLent {
+			err = g.runLent(r, &state, func() error { return run(ctx, g, job) })
+		} else {
+			err = run(ctx, g, job)
+		}
+		if err != nil {
 			return nil, err
 		}
-		return g.lastMessage(), nil
+		return g.lastMessage(state.B), nil
 	})
 	removeCancel := mux.Handle(methodCancelForward, func(_ context.Context, request []byte) ([]byte, error) {
 		found, _ := running.Load(route.ReadTxnID(wire.NewReader(request)))
 		if g, ok := found.(*Guest); ok {
-			g.cancel()
+			g.cancel(nil)
 		}
 		return nil, nil
 	})
@@ -82,8 +94,31 @@ func (db *DB) ServeForwarded(run func(ctx context.Context, g *Guest, job []byte)
 	}
 }
 
-// Begin is DB.Begin for a transaction of the job. The first gets the ID that the origin knows.
+// runLent calls run between borrowing the origin's transaction and giving it back, even after a panic.
+func (g *Guest) runLent(r *wire.Reader, state *wire.Writer, run func() error) (err error) {
+	defer func() { err = errors.Join(err, g.loan.giveBack(state)) }()
+	if g.borrow(r) == nil { // else the empty reply has the origin run the statement
+		err = run()
+	}
+	return err
+}
+
+// IsLent reports whether the job is one statement of an open transaction, which its origin will end.
+func (g *Guest) IsLent() bool { return g.loan != nil }
+
+// NeedOrigin returns ErrNeedsOrigin. It also cancels the job, so that no exception handler lets it go on. Any
+// goroutine may call it.
+func (g *Guest) NeedOrigin() error {
+	g.cancel(ErrNeedsOrigin)
+	return ErrNeedsOrigin
+}
+
+// Begin is DB.Begin for a transaction of the job. The first gets the ID that the origin knows. If the job IsLent,
+// it returns the origin's transaction, which must not be committed.
 func (g *Guest) Begin(i Isolation) *Txn {
+	if g.loan != nil {
+		return g.loan.t
+	}
 	id, db := g.ticket.txn, g.db
 	if g.hasBegun || id.Node() != db.opts.Node || id.Epoch() != db.opts.Epoch {
 		id = db.ids.Next()
@@ -95,6 +130,10 @@ func (g *Guest) Begin(i Isolation) *Txn {
 
 // Advisory is DB.Advisory for the locks of the job's transaction. They show in DB.GuestLocks.
 func (g *Guest) Advisory(session replica.SessionID) *Advisory {
+	if g.loan != nil {
+		g.loan.advisory.session = session
+		return g.loan.advisory
+	}
 	a := g.db.Advisory(session, func() {}) // the commit notices a loss
 	a.isGuest = true
 	return a
@@ -113,16 +152,22 @@ func (db *DB) GuestLocks() map[replica.SessionID][]AdvisoryLock {
 	return locks
 }
 
-// SetReply sets what the origin gets. It keeps reply.
-func (g *Guest) SetReply(reply []byte) { g.reply, g.isAnnounced, g.witnessed = reply, false, nil }
+// SetReply sets what the origin gets, which must not be empty. It keeps reply.
+func (g *Guest) SetReply(reply []byte) {
+	g.reply, g.isAnnounced, g.witnessed, g.basis = reply, false, nil, nil
+}
 
-// WritesElsewhere reports whether another node leads a group that the transaction has written.
-func (t *Txn) WritesElsewhere() bool {
-	return slices.ContainsFunc(t.buffered.Buffers, func(b *writebuf.Buffer) bool { return b.Group.Local() == nil })
+// GroupElsewhere returns a group that the transaction has written or locked, if this node leads none of those.
+// Otherwise it returns the system group.
+func (t *Txn) GroupElsewhere() schema.GroupID {
+	if all := t.buffered.Buffers; len(all) > 0 && !slices.ContainsFunc(all, func(b *writebuf.Buffer) bool { return b.Group.Local() != nil }) {
+		return all[0].Group.ID()
+	}
+	return schema.SystemGroup
 }
 
 // announce tells the origin of a commit that is about to begin, and returns its attempt. The reply goes along, so
-// that it survives a manager which dies while committing.
+// that it survives a leader which dies while committing.
 func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ schema.Timestamp, err error) {
 	name := commitName{t.id, anchor.ID(), g.ticket.attempt}
 	// If the origin could not name this commit by itself, it has to hear of it first.
@@ -148,39 +193,53 @@ func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ sc
 	return name.attempt, err
 }
 
-// LeaveToOrigin follows SetReply for a transaction that has no effects. It takes over the terms of a Reliance
-// if the origin can confirm them all, which saves a round trip: a voter that still has those terms when the reply
-// arrives forms a majority of three with this node.
-func (g *Guest) LeaveToOrigin(r *Reliance) {
+// LeaveToOrigin follows SetReply for a transaction that commits no rows here. It has the origin confirm what that
+// can, which saves a round trip. t and r may be nil.
+func (g *Guest) LeaveToOrigin(ctx context.Context, t *Txn, r *Reliance) error {
+	if t != nil && t.IsProvisional() {
+		if p := t.provisional; r == nil && !p.isBlind {
+			if !g.leaveTerm(p.groupTerm()) {
+				if err := p.confirmTerm(ctx); err != nil {
+					return err
+				}
+			}
+			g.basis, g.readTS, p.isConfirmed = &p.basis, t.readTS, true
+		}
+		if err := t.Confirm(ctx); err != nil {
+			return err
+		}
+	}
 	if r == nil {
-		return
+		return nil
 	}
 	r.Close()
 	r.confirming.Lock()
 	defer r.confirming.Unlock()
-	var witnessed []witnessedTerm
-	taken, _ := r.take(func(t replica.GroupTerm) bool { // a failure stays with r
-		leader := g.db.opts.Host.Group(t.Group)
-		if leader == nil {
-			return false
-		}
-		voters := leader.Voters()
-		i := slices.IndexFunc(voters, func(id uint64) bool { return schema.ReplicaNode(id) == g.origin })
-		if i < 0 {
-			return false
-		}
-		w := replica.Witness{Replica: voters[i], Term: t.Term}
-		witnessed = append(witnessed, witnessedTerm{t.Group, w})
-		return leader.ConfirmedBy(w) == t.Term
-	})
-	if len(taken) > 0 {
-		g.witnessed = witnessed
+	if taken, _ := r.take(g.leaveTerm); len(taken) == 0 { // a failure stays with r
+		g.witnessed = nil
 	}
+	return nil
 }
 
-// lastMessage ends the stream of a job that has returned nil.
-func (g *Guest) lastMessage() []byte {
-	w, kind := wire.Writer{B: make([]byte, 0, 64)}, uint64(forwardAnswered)
+// leaveTerm has the origin confirm a term of a leader on this node, and reports whether it can: a voter that still
+// has the term when the reply arrives forms a majority of three with this node.
+func (g *Guest) leaveTerm(t replica.GroupTerm) bool {
+	leader := g.db.opts.Host.Group(t.Group)
+	if leader == nil {
+		return false
+	}
+	for _, voter := range leader.Voters() {
+		if w := (replica.Witness{Replica: voter, Term: t.Term}); schema.ReplicaNode(voter) == g.origin && leader.ConfirmedBy(w) == t.Term {
+			g.witnessed = append(g.witnessed, witnessedTerm{t.Group, w})
+			return true
+		}
+	}
+	return false
+}
+
+// lastMessage ends the stream of a job that has returned nil. state is that of a lent transaction.
+func (g *Guest) lastMessage(state []byte) []byte {
+	w, kind := wire.Writer{B: make([]byte, 0, 96+len(state)+len(g.reply))}, uint64(forwardAnswered)
 	if g.isAnnounced {
 		kind = forwardCommitted
 	}
@@ -194,6 +253,11 @@ func (g *Guest) lastMessage() []byte {
 			w.Uint(t.witness.Replica)
 			w.Uint(t.witness.Term)
 		})
+		if w.Bool(g.basis != nil); g.basis != nil {
+			route.WriteBasis(&w, g.basis)
+			w.Uint(uint64(g.readTS))
+		}
+		w.Bytes(state)
 		w.Raw(g.reply)
 	}
 	return w.B

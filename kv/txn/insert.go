@@ -245,7 +245,7 @@ func (w *table) put(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKin
 		}
 		n, size := w.enc.Fit(rows, max(need, replica.MaxInline-writebuf.BlockRoom-ws.Len()))
 		before := ws.Len()
-		ws.Begin(shard, w.rowSeenAt())
+		ws.Begin(shard, w.seenAt())
 		w.announce(ws, shard, n, w.loadedTimes(kind, rows[:n]))
 		w.enc.AppendWrites(ws, kind, check, rows[:n], size, ids)
 		if err := l.Wrote(ws, before); err != nil {

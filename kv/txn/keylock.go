@@ -39,8 +39,6 @@ func (l *KeyLock) tableMode() tablelock.Mode {
 type keyLocker struct {
 	// wanted is set until the scan is opened.
 	wanted *KeyLock
-	// ahead is what StatementByKey has got for that scan, or nil.
-	ahead *rowAhead
 	// held is how the scan has locked row, or nil. The row has not changed since heldAt.
 	held   *KeyLock
 	row    located
@@ -67,7 +65,7 @@ func (k *keyLocker) scan(ctx context.Context, s statement, spec *read.Spec) (rea
 	if spec.Table.Storage() != lock.Table.Storage() || spec.KeyRanges != nil || !spec.HasWholeKeys() || t.outdated {
 		return s.open(ctx, spec)
 	}
-	sc, err := k.open(ctx, s, lock, spec)
+	sc, err := s.open(ctx, spec)
 	// A row that may lie in a part needs another kind of scan, and is locked later like any other.
 	found, isLookup := sc.(interface{ Locator() []byte })
 	if err != nil || !isLookup || found.Locator() == nil {
@@ -91,17 +89,6 @@ func (k *keyLocker) scan(ctx context.Context, s statement, spec *read.Spec) (rea
 	return sc, nil
 }
 
-// open opens the scan, with the row that has been read ahead if there is one.
-func (k *keyLocker) open(ctx context.Context, s statement, lock *KeyLock, spec *read.Spec) (read.Scan, error) {
-	if k.ahead == nil || k.ahead.lock != lock {
-		k.ahead = nil
-		return s.open(ctx, spec)
-	}
-	remote := s.remote()
-	remote.KnownLocator, remote.KnownValue = k.ahead.locator, k.ahead.Value
-	return remote.Open(ctx, spec)
-}
-
 // lock locks a row that the scan has found. The statement is outdated afterwards if the row has changed.
 func (k *keyLocker) lock(ctx context.Context, t *Txn, lock *KeyLock, locator []byte) (row located, err error) {
 	w, err := t.use(ctx, lock.Table, lock.tableMode())
@@ -113,10 +100,6 @@ func (k *keyLocker) lock(ctx context.Context, t *Txn, lock *KeyLock, locator []b
 	}
 	w.lockedRows = w.lockedRows || !lock.IsWritten
 	l := locker{w: w, strength: lock.Strength, only: !lock.IsWritten, purpose: purposeOf(lock.IsWritten), list: row.list}
-	if k.ahead != nil && bytes.Equal(locator, k.ahead.locator) {
-		return row, l.record(lockAnswer{term: k.ahead.Term})
-	}
-	k.ahead = nil // it is not the row that the scan has found
 	if err := l.add(ctx, row.list, row.shard, mvcc.Lock, false, row.rowKey); err != nil {
 		return row, err
 	}

@@ -2,15 +2,22 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/storage/rowlock"
+	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -31,10 +38,7 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	if t.holdsOwnRow(tbl, key) {
 		return true, nil
 	}
-	group, locator := t.statement().rowToLock(ctx, &KeyLock{Table: tbl, IsPlanCurrent: func() bool {
-		stored := t.db.opts.Table(storage)
-		return stored != nil && stored.Version == tbl.Version && !t.db.tables.Changed.Since(storage, t.changes)
-	}}, key, true)
+	group, locator := t.rowToLock(ctx, tbl, key)
 	if group == nil {
 		return false, nil
 	}
@@ -47,7 +51,13 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	}
 	w.lockedRows = true
 	t.lockedIn(group) // the group must be unlocked whatever becomes of the request
-	row, err := t.lockRow(ctx, group, t.rowLock(locator, replica.KeyShare, false))
+	request := &remotescan.RowLock{
+		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: replica.KeyShare, Timeout: t.Timeout, Level: t.lockLevel,
+	}
+	if t.db.knowsLockPurposes() {
+		request.Purpose, request.DeadlockTimeout = rowlock.ToHold, t.DeadlockTimeout
+	}
+	row, err := t.lockRow(ctx, group, request)
 	switch {
 	case errors.Is(err, replica.ErrTooManyLocks), errors.Is(err, replica.ErrLocksLost), errors.Is(err, ErrLost):
 		return false, nil // a statement knows what to do about these, such as following a shard that is moving
@@ -60,6 +70,36 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 		return false, err
 	}
 	return len(row.Value) > 0, nil
+}
+
+// rowToLock returns the group and the locator of a key's row, and locks the table. The group is nil if the
+// row cannot be locked without a scan.
+func (t *Txn) rowToLock(ctx context.Context, tbl *schema.Table, key []vector.Datum) (*route.Group, []byte) {
+	db, storage := t.db, tbl.Storage()
+	// The row of a time-series table may lie in a part, from which only a scan can take it.
+	if !t.locksByKey() || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
+		return nil, nil
+	}
+	placement, sn := layout.Of(tbl), localscan.Snapshot{Env: &db.local, View: db.opts.Cluster.View()}
+	codec, err := db.codec(tbl)
+	if err != nil || placement.KeyCheck != layout.InRowPlace {
+		return nil, nil
+	}
+	home, _ := sn.HomeShards(&read.Spec{Table: tbl, Key: key, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, codec, &placement, key)
+	// The table's lock must come before the row's, and keeps the row in its group. An ordinary statement does
+	// any waiting for it, because the holder will probably outdate the plan. It also queues behind a waiting
+	// ALTER TABLE or move, which a stream of these locks would otherwise starve.
+	if len(home) == 0 || !t.locks.Has(storage, tablelock.RowShare) && db.tables.IsWanted(storage, tablelock.RowShare) {
+		return nil, nil
+	}
+	if t.lockTable(ctx, storage, tablelock.RowShare, t.level, t.lockWait(false)) != nil {
+		return nil, nil
+	}
+	stored := db.opts.Table(storage)
+	if stored == nil || stored.Version != tbl.Version || db.tables.Changed.Since(storage, t.changes) || db.opts.Cluster.View().PlacementRev() != sn.View.PlacementRev() {
+		return nil, nil
+	}
+	return db.leader(home[0].Group), localscan.LocatorOf(codec, &home[0], key)
 }
 
 // holdsOwnRow reports whether the row of a primary key is the last one that the transaction has locked and updated in
@@ -84,9 +124,6 @@ func (t *Txn) forgetOwnRows() {
 func (t *Txn) lockRow(ctx context.Context, group *route.Group, request *remotescan.RowLock) (remotescan.LockedRow, error) {
 	local := group.Local()
 	if local == nil {
-		if !t.db.AllowsLockAhead() {
-			return remotescan.LockedRow{}, nil // this node has just lost the leadership
-		}
 		stepAsideFor(ctx, group, replica.WaitForLock)
 		return t.db.sites.LockRow(ctx, group, request)
 	}

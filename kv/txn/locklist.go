@@ -16,6 +16,9 @@ func (db *DB) TableLocks() []tablelock.Entry {
 	return db.tables.List(func(id live.LockID) bool { return id.Coordinator == db.self() && db.claims.isWanted(id.Number) })
 }
 
+// StrongLocks returns a number that grows whenever any node has held a table or a sequence against writers.
+func (db *DB) StrongLocks() uint64 { return db.tables.Excluded.Now() }
+
 // RowWaits returns the waits for rows in the groups that this node leads.
 func (db *DB) RowWaits() []replica.WaitEdge { return db.opts.Host.RowWaits() }
 

@@ -118,7 +118,7 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16)
 		return err
 	}
 	before := ws.Len()
-	ws.Begin(r.shard, w.rowSeenAt())
+	ws.Begin(r.shard, w.seenAt())
 	w.announce(ws, r.shard, 1, w.deletedTime(r.rowKey, row))
 	ws.Add(mvcc.Delete, mvcc.Unchanged, r.rowKey, nil)
 	if err := r.list.Wrote(ws, before); err != nil {

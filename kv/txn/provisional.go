@@ -69,14 +69,6 @@ func (f *Footprint) Add(t *schema.Table, isWritten bool) {
 	}
 }
 
-// kind returns the admission.Ticket.Kind of a delegated statement, whose text its site does not know.
-func (f *Footprint) kind() (kind uint64) {
-	for _, id := range f.Storages {
-		kind = kind<<8 ^ uint64(id)
-	}
-	return kind<<1 | uint64(min(len(f.Written), 1))
-}
-
 // home is where a statement reads, for one state of the shards.
 type home struct {
 	shardsRev int64
@@ -94,8 +86,8 @@ func (f *Footprint) shardsRev(v *cluster.View) (rev int64) {
 	return rev
 }
 
-// group returns the group that has all shards which the statement may use, or the system group if there is none.
-func (f *Footprint) group(v *cluster.View) schema.GroupID { return f.homeIn(v).group }
+// GroupOf returns the group that has all shards which a statement may use, or the system group if there is none.
+func (db *DB) GroupOf(f *Footprint) schema.GroupID { return f.homeIn(db.opts.Cluster.View()).group }
 
 func (f *Footprint) homeIn(v *cluster.View) *home {
 	rev := f.shardsRev(v)
@@ -192,17 +184,13 @@ type provisional struct {
 	basis     replica.Basis
 	// group has the rows that the statement reads. It is nil if the statement reads none.
 	group *route.Group
-	// home is set at the site of a delegated statement.
+	// home says which rows that group has.
 	home *home
 	// term is that of the leader on this node from which the statement reads. It is 0 for a blind
 	// statement, whose read timestamp is not high enough for any read.
 	term        uint64
 	isBlind     bool
 	isConfirmed bool
-	// delegation is set when the statement has been sent to its leader.
-	delegation *delegation
-	// attempt is set at that leader. It is the coordinator's AttemptTS.
-	attempt schema.Timestamp
 }
 
 // BeginProvisional is Statement for the only statement of a transaction, if the DB AllowsProvisional.
@@ -211,38 +199,24 @@ type provisional struct {
 //
 // The caller must pass on neither rows nor success before Commit has returned, and must put any other
 // error through ConfirmFailure. An error that wraps ErrConflict asks for another attempt with Statement.
-//
-// With mayDelegate, the result says whether the caller has to run the statement by Delegate, because
-// another node leads its group.
-func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footprint, mayDelegate bool) (delegate bool, err error) {
-	db, view := t.db, t.db.opts.Cluster.View()
+func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footprint) error {
+	view := t.db.opts.Cluster.View()
 	if t.usable() != nil || t.readTS != 0 || t.isolation != ReadCommitted {
-		return false, t.Statement(ctx)
+		return t.Statement(ctx)
 	}
 	p := &provisional{t: t, footprint: f, isBlind: true}
 	var local *replica.Group
 	if f.Reads {
-		id := f.group(view)
-		if id == schema.SystemGroup {
-			return false, t.Statement(ctx)
+		if p.home = f.homeIn(view); p.home.group != schema.SystemGroup {
+			p.group = t.db.leader(p.home.group)
+			local = p.group.Local()
 		}
-		p.group = db.leader(id)
-		local = p.group.Local()
-		// A query on its leader needs one round trip either way. A commit that relies on advisory locks
-		// has to confirm them, which only their coordinator can do. A Guest has to announce its commit.
-		hasAdvisory := t.Advisory != nil && t.Advisory.HoldsAny()
-		if delegate = local == nil; delegate && (!mayDelegate || hasAdvisory || t.guest != nil) || !delegate && len(f.Written) == 0 {
-			return false, t.Statement(ctx)
+		// A query gains only if its origin confirms it, and not on the manager, whose timestamps are free.
+		if local == nil || len(f.Written) == 0 && (t.guest == nil || t.Reliance != nil) {
+			return t.Statement(ctx)
 		}
 	}
-	if delegate { // the other node commits without asking this one
-		t.Reliance.Close()
-		if err := t.Reliance.Confirm(); err != nil {
-			return false, err
-		}
-	}
-	err = p.begin(ctx, definitions, view, local)
-	return delegate && t.provisional != nil, err
+	return p.begin(ctx, definitions, view, local)
 }
 
 // begin begins the statement, provisionally if the baseline allows it. local is the leader that it
@@ -306,21 +280,24 @@ func (t *Txn) WatchTables() (areUntouched func() bool) {
 // IsProvisional reports whether the statement of t still awaits its confirmation.
 func (t *Txn) IsProvisional() bool { return t.provisional != nil && !t.provisional.isConfirmed }
 
-// Confirm makes a provisional statement an ordinary one, at the cost of a round trip. It fails with an
-// error that wraps ErrConflict if the statement has used a deposed leader or outdated metadata.
+// Confirm makes a provisional statement an ordinary one, at the cost of a round trip unless it has a Reliance.
+// It fails with an error that wraps ErrConflict if the statement has used a deposed leader or outdated metadata.
 func (t *Txn) Confirm(ctx context.Context) error {
 	if !t.IsProvisional() {
 		return nil
 	}
 	p := t.provisional
-	s, err := t.db.confirmBasis(ctx, &p.basis)
+	s, err := t.Reliance.stamp(ctx, t.db, 1)
 	if err != nil {
 		return err
+	}
+	if !t.db.isCurrent(&p.basis, s.view) {
+		return errStale
 	}
 	if p.isBlind {
 		// It has read nothing, so it can simply go on at the new timestamp.
 		t.readTS, t.present, t.view, p.isBlind = s.first, s.first, s.view, false
-	} else if !s.vouched.Has(p.group.ID(), p.term) {
+	} else if !s.vouched.Has(p.group.ID(), p.term) && !t.Reliance.Rely(p.groupTerm()) {
 		if err := p.confirmTerm(ctx); err != nil {
 			return err
 		}
@@ -329,19 +306,14 @@ func (t *Txn) Confirm(ctx context.Context) error {
 	return nil
 }
 
-// confirmBasis takes a timestamp, and checks a statement's metadata against the revision that comes with it.
-func (db *DB) confirmBasis(ctx context.Context, b *replica.Basis) (readerStamp, error) {
-	s, err := db.stampForReader(ctx, 1)
-	if err == nil && !db.isCurrent(b, s.view) {
-		err = errStale
-	}
-	return s, err
-}
-
 // isCurrent reports whether a statement's metadata is that of a view from awaitViews, and its coordinator lives.
 func (db *DB) isCurrent(b *replica.Basis, view *cluster.View) bool {
 	_, definitions := db.opts.Peers.Catalog()
 	return liveness.IsCurrent(b, definitions, view) && !db.opts.Peers.Registry.View().Dead(db.self())
+}
+
+func (p *provisional) groupTerm() replica.GroupTerm {
+	return replica.GroupTerm{Group: p.group.ID(), Term: p.term}
 }
 
 // confirmTerm returns nil if the leader from which the statement reads has not been deposed.
@@ -362,12 +334,6 @@ func (p *provisional) confirmTerm(ctx context.Context) error {
 // could have caused it. The transaction must be rolled back afterwards.
 func (t *Txn) ConfirmFailure(ctx context.Context, err error) error {
 	if t.provisional == nil || t.done {
-		return err
-	}
-	if d := t.provisional.delegation; d != nil {
-		if unknown := d.end(ctx, false); unknown != nil {
-			return unknown
-		}
 		return err
 	}
 	return t.provisional.confirmError(ctx, err)
@@ -404,8 +370,6 @@ func (p *provisional) beforeCommit(ctx context.Context, parts []participant, one
 		return nil
 	case onePhase && (p.group == nil || parts[0].list.Group == p.group):
 		return nil
-	case p.isVisiting():
-		return errStale // only this group can tell its coordinator the outcome
 	}
 	return p.t.Confirm(ctx)
 }
@@ -429,17 +393,6 @@ func (p *provisional) afterCommit(ctx context.Context, err error) error {
 	case err == nil:
 		p.t.db.noteFresh(p.t.committedAt)
 		return nil
-	case p.isVisiting():
-		return err // its coordinator runs the statement again
 	}
 	return p.confirmError(ctx, err)
-}
-
-func (p *provisional) isVisiting() bool { return p != nil && p.attempt != 0 }
-
-func (p *provisional) delegated() *delegation {
-	if p == nil {
-		return nil
-	}
-	return p.delegation
 }

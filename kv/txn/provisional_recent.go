@@ -11,7 +11,7 @@ import (
 )
 
 // The slices of a table are spread over the groups, but a query for the latest rows of a series usually needs
-// only the group of the last ones. Such a query is sent to that group's leader without knowing whether
+// only the group of the last ones. Such a query is forwarded to that group's leader without knowing whether
 // that suffices. Each of its scans then checks that it stays in the group.
 
 // lastGroup returns the group of a table's last slice, and the time from which on no other group has any rows.

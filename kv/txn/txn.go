@@ -86,7 +86,7 @@ type Txn struct {
 	vouchedFor int64
 	// provisional is set if the statement has begun without a timestamp of its own.
 	provisional *provisional
-	// guest is set if another node has forwarded the transaction.
+	// guest is set if the transaction belongs to a job of another node.
 	guest *Guest
 	// past is set by ReadAt.
 	past bool
@@ -450,7 +450,7 @@ func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*ta
 		// Somebody else has changed the table: rows of two descriptors do not commit together.
 		return nil, ErrTableGone
 	}
-	if !t.guarded && !t.provisional.isVisiting() {
+	if !t.guarded {
 		if t.db.opts.Cluster.View().IsUnverified(tbl.Storage()) {
 			return nil, &UnverifiedError{tbl}
 		}
@@ -492,6 +492,11 @@ func (w *table) inheritKeys(old *table) {
 		w.keys, w.stale, w.entries.own, w.entries.stale = old.keys, old.stale, old.entries.own, old.entries.stale
 		return
 	}
+	w.forgetKeys()
+}
+
+// forgetKeys has the key sets rebuilt from the writes, also after a rollback to any savepoint so far.
+func (w *table) forgetKeys() {
 	w.entries.stale, w.entries.own.unrecorded = true, w.t.level
 	if w.keys != nil {
 		w.stale, w.keys.unrecorded = true, w.t.level
@@ -603,6 +608,9 @@ func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock
 	if t.isBarred(storage) {
 		return errUndecided
 	}
+	if err := t.lockBorrowed(ctx, storage, m, level, wait); err != nil {
+		return err
+	}
 	err := t.db.lockEverywhere(ctx, t.holder(), storage, m, level, wait)
 	if err == nil && t.db.Leaders.Gone.Has(storage) {
 		t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Storage == storage })
@@ -638,6 +646,11 @@ type Mark struct {
 func (t *Txn) Savepoint() Mark {
 	t.level++
 	t.lockLevel++
+	return t.mark()
+}
+
+// mark returns the present point, at the present levels.
+func (t *Txn) mark() Mark {
 	m := Mark{ends: make([]writebuf.Position, len(t.buffered.Buffers)), level: t.level, lockLevel: t.lockLevel, changes: len(t.nesting.log)}
 	for i, l := range t.buffered.Buffers {
 		_ = t.fail(l.Spill())
@@ -693,7 +706,7 @@ func (t *Txn) recount() {
 // Rollback drops the writes. It does nothing when the transaction is over. An error says that the
 // groups could not be told at once; nothing of the transaction becomes visible all the same.
 func (t *Txn) Rollback(ctx context.Context) error {
-	if t.done {
+	if t.done || t.isBorrowed() { // the end of its job gives a borrowed one back
 		return nil
 	}
 	return t.abandon(ctx)
@@ -701,9 +714,6 @@ func (t *Txn) Rollback(ctx context.Context) error {
 
 // abandon ends the transaction without a commit.
 func (t *Txn) abandon(ctx context.Context) error {
-	if d := t.provisional.delegated(); d != nil {
-		return d.end(ctx, false)
-	}
 	groups := t.buffered.Abandon(releaseTimeout)
 	t.end()
 	return t.db.release(ctx, t.id, groups)

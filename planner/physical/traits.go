@@ -27,8 +27,8 @@ const (
 	Rowwise
 	// Divisible means that workers which each run the node over a share of its scans return, together, its rows.
 	Divisible
-	// Delegable means that the node needs neither a session nor a table, apart from its expressions and inputs.
-	Delegable
+	// SelfContained means that the node needs neither a session nor a table, apart from its expressions and inputs.
+	SelfContained
 )
 
 // Has reports whether t includes any of some traits.
@@ -44,26 +44,26 @@ func (t Traits) when(condition bool) Traits {
 func (n *Scan) Traits() Traits        { return RepeatsValues | Divisible }
 func (n *VirtualScan) Traits() Traits { return RepeatsValues }
 func (n *Input) Traits() Traits       { return 0 }
-func (n *Values) Traits() Traits      { return RepeatsValues | Delegable }
-func (n *Filter) Traits() Traits      { return Rowwise | PassesDemand | Divisible | Delegable }
+func (n *Values) Traits() Traits      { return RepeatsValues | SelfContained }
+func (n *Filter) Traits() Traits      { return Rowwise | PassesDemand | Divisible | SelfContained }
 func (n *Project) Traits() Traits {
-	return Rowwise | RepeatsValues | PassesDemand | Divisible | Delegable
+	return Rowwise | RepeatsValues | PassesDemand | Divisible | SelfContained
 }
 func (n *Recursive) Traits() Traits     { return RerunsInput | ReadsOnDemand }
 func (n *WorkTable) Traits() Traits     { return RepeatsValues }
-func (n *With) Traits() Traits          { return Delegable }
-func (n *CTEScan) Traits() Traits       { return RepeatsValues | Delegable }
-func (n *Limit) Traits() Traits         { return Delegable }
+func (n *With) Traits() Traits          { return SelfContained }
+func (n *CTEScan) Traits() Traits       { return RepeatsValues | SelfContained }
+func (n *Limit) Traits() Traits         { return SelfContained }
 func (n *Lock) Traits() Traits          { return PassesDemand }
-func (n *DistinctOn) Traits() Traits    { return PassesDemand | Delegable }
-func (n *SingleRow) Traits() Traits     { return Delegable }
+func (n *DistinctOn) Traits() Traits    { return PassesDemand | SelfContained }
+func (n *SingleRow) Traits() Traits     { return SelfContained }
 func (n *ProjectSet) Traits() Traits    { return RepeatsValues | MultipliesRows | ReadsOnDemand }
-func (n *Gather) Traits() Traits        { return PassesDemand | Delegable }
+func (n *Gather) Traits() Traits        { return PassesDemand | SelfContained }
 func (n *Window) Traits() Traits        { return RepeatsValues }
 func (n *GapFill) Traits() Traits       { return RepeatsValues }
 func (n *Fetch) Traits() Traits         { return RepeatsValues | PassesDemand }
-func (n *Chunked) Traits() Traits       { return RerunsInput | Delegable }
-func (n *Chunk) Traits() Traits         { return Delegable }
+func (n *Chunked) Traits() Traits       { return RerunsInput | SelfContained }
+func (n *Chunk) Traits() Traits         { return SelfContained }
 func (n *Precompute) Traits() Traits    { return PassesDemand }
 func (n *Insert) Traits() Traits        { return Writes }
 func (n *Conflict) Traits() Traits      { return 0 }
@@ -77,23 +77,23 @@ func (n *Change) Traits() Traits        { return 0 }
 func (n *CreateIndex) Traits() Traits   { return 0 }
 
 func (n *Aggregate) Traits() Traits { return RepeatsValues | Divisible.when(n.Mode == Partial) }
-func (n *Choose) Traits() Traits    { return PassesDemand | Delegable | Divisible.when(n.Feed == nil) }
+func (n *Choose) Traits() Traits    { return PassesDemand | SelfContained | Divisible.when(n.Feed == nil) }
 
 func (n *Append) Traits() Traits {
-	return PassesDemand | Divisible.when(n.Order == nil) | Delegable.when(n.Pruning == nil)
+	return PassesDemand | Divisible.when(n.Order == nil) | SelfContained.when(n.Pruning == nil)
 }
 
 func (n *Sort) Traits() Traits {
-	return RepeatsValues | Delegable | Divisible.when(n.Limit >= 0) // a Sort by the same keys stands above the workers
+	return RepeatsValues | SelfContained | Divisible.when(n.Limit >= 0) // a Sort by the same keys stands above the workers
 }
 
 func (n *Apply) Traits() Traits {
-	return MultipliesRows | RerunsInput | Delegable | RepeatsValues.when(!n.RightOnly) // RightOnly passes batches on as they are
+	return MultipliesRows | RerunsInput | SelfContained | RepeatsValues.when(!n.RightOnly) // RightOnly passes batches on as they are
 }
 
 func (n *Join) Traits() Traits {
 	// In a right or full join, no worker would know whether another has found a partner for a right row.
-	return MultipliesRows | RepeatsValues | Delegable | Divisible.when(n.Merge == NotMerged && n.Kind != Right && n.Kind != Full)
+	return MultipliesRows | RepeatsValues | SelfContained | Divisible.when(n.Merge == NotMerged && n.Kind != Right && n.Kind != Full)
 }
 
 // MayAddReferences reports whether a node that writes or locks rows can give them new values in the columns of

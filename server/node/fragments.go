@@ -6,7 +6,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/kv/replication/rpc"
 	"github.com/dejaq/fasti/server/session"
@@ -22,11 +21,9 @@ func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 		Logger: n.log.With(slog.String("component", "fragment")),
 	}
 	stopFragments := n.mux.HandleExchange(fragment.Method, site.Serve)
-	stopStatements := e.DB.ServeDelegated((&delegate.Site{Resources: site}).Open)
 	stopWorkers := e.ServeForwarded(&n.stats.Fragments, func() { n.forwarded.Add(1) })
 	return func() {
 		stopWorkers()
-		stopStatements()
 		stopFragments()
 	}
 }

@@ -8,25 +8,26 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
-// Small tables are led by the manager, which also has the timestamps, the sequences and the advisory locks. A
-// session on another node therefore forwards its autocommit statements there (worker.go), if they have proved
-// short. A wrong guess is only slower, because the session can always run the statement itself.
+// A session forwards a short statement to the leader of its rows, where a worker runs it (worker.go). Unless the plan
+// names that leader, the session tries the manager, which leads the small tables and has the timestamps, the sequences and
+// the advisory locks. A wrong guess is only slower, because the session can always run the statement itself.
 
 const (
-	// A statement is short if it examines at most maxShortRows within maxShortTime.
-	maxShortRows, maxShortTime = 10_000, time.Second
+	// A statement is short if it examines at most maxShortRows, and works for at most maxShortWork.
+	maxShortRows, maxShortWork = 10_000, 100 * time.Millisecond
 	// maxForwardedBytes bounds the text and the parameters of a forwarded statement.
 	maxForwardedBytes = 1 << 20
-	// After maxMisses runs in a row that have not gained from the manager, a statement stays here for missPause.
+	// After maxMisses runs in a row that have not gained from a worker, a statement stays here for missPause.
 	maxMisses, missPause = 3, 5 * time.Second
-	// originPause is how long a statement stays here after it has needed its session. A worker's attempt may
-	// leave gaps in sequences, so it is not repeated often.
-	originPause = 10 * time.Minute
+	// originPause is how long a statement stays here after it has needed its session. It will probably do so
+	// again, and the worker's attempt is then wasted.
+	originPause = time.Minute
 )
 
 // forwardGuesses says, by the fingerprints of statements, which ones a node forwards. Statements that share a
@@ -38,57 +39,81 @@ type forwardGuess struct {
 	credit atomic.Int32
 	// pausedUntil is in Unix nanoseconds.
 	pausedUntil atomic.Int64
+	// group is the schema.GroupID in which a worker has last found the rows of a plan that names none.
+	group atomic.Uint32
+	// hasWritten says that its last forwarded run has.
+	hasWritten atomic.Bool
 }
 
-// noteLocalRun lets a short statement be forwarded from now on.
-func (g *forwardGuess) noteLocalRun(isShort bool) {
-	if isShort && time.Now().UnixNano() >= g.pausedUntil.Load() {
+// noteShort lets a statement be forwarded from now on, unless it is pausing.
+func (g *forwardGuess) noteShort() {
+	if time.Now().UnixNano() >= g.pausedUntil.Load() {
 		g.credit.Store(maxMisses)
 	}
 }
 
-func (g *forwardGuess) noteVerdict(v verdict) {
-	pause := func(d time.Duration) {
-		g.pausedUntil.Store(time.Now().Add(d).UnixNano())
-		g.credit.Store(0)
+func (g *forwardGuess) pause(d time.Duration) {
+	g.pausedUntil.Store(time.Now().Add(d).UnixNano())
+	g.credit.Store(0)
+	g.group.Store(uint32(schema.SystemGroup))
+}
+
+func (g *forwardGuess) note(v verdict) {
+	if v.elsewhere != schema.SystemGroup {
+		g.group.Store(uint32(v.elsewhere))
 	}
-	switch {
-	case v == verdictHit:
+	switch g.hasWritten.Store(v.hasWritten); {
+	case v.kind == verdictHit:
 		g.credit.Store(maxMisses)
-	case v == verdictNeedsOrigin:
-		pause(originPause)
+	case v.kind == verdictNeedsOrigin:
+		g.pause(originPause)
 	case g.credit.Add(-1) <= 0:
-		pause(missPause)
+		g.pause(missPause)
 	}
 }
 
-func (s *Session) isShort(began time.Time) bool {
-	return s.runner.Recorder.Rows.Examined() <= maxShortRows && time.Since(began) <= maxShortTime
+func (s *Session) isShort() bool {
+	return s.runner.Recorder.Rows.Examined() <= maxShortRows && s.runner.Backend.Task.Worked() <= maxShortWork
 }
 
-// forwardOrQuery is query for a statement that the manager may run instead.
+// forwardOrQuery is query for a statement that a worker may run instead.
 func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
-	var plan *statement.Plan
+	var f statement.Forwardable
 	// A function could use the session's other portals.
-	if s.guesses != nil && isForwardable(p.statement.AST) && (len(s.portals) == 0 || len(s.portals) == 1 && s.portals[p.name] == p) {
-		plan = s.runner.PlanToForward(p.statement)
+	ok := s.guesses != nil && isForwardable(p.statement.AST) && (len(s.portals) == 0 || len(s.portals) == 1 && s.portals[p.name] == p)
+	if ok {
+		f, ok = s.runner.PlanToForward(p.statement, p.params)
 	}
-	if plan == nil || limit > 0 && plan.Fields != nil {
+	if !ok || limit > 0 && f.Plan.Fields != nil {
 		return s.query(ctx, p, limit, last, w)
 	}
 	guess := &s.guesses[(p.statement.Described.Fingerprint+uint64(s.runner.CurrentDatabase()))%uint64(len(s.guesses))]
+	isGuessed := f.Group == schema.SystemGroup
+	if isGuessed {
+		f.Group = schema.GroupID(guess.group.Load())
+	} else if guess.credit.Load() <= 0 {
+		guess.noteShort()
+	}
+	if s.runner.Engine.DB.Leads(f.Group) {
+		if isGuessed && f.Group != schema.SystemGroup {
+			guess.pause(missPause) // only a worker would notice that the rows have moved on
+		}
+		return s.query(ctx, p, limit, last, w)
+	}
 	if guess.credit.Load() > 0 || s.runner.Vars.Values().ForwardsAlways {
-		if err := s.forward(ctx, p, plan, guess, w); !errors.Is(err, txn.ErrNotForwarded) {
+		if err := s.forward(ctx, p, f, guess, last, w); !errors.Is(err, txn.ErrNotForwarded) {
 			return err
 		}
+		defer s.runner.Sequences.EndStatement()
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
 		return s.query(ctx, p, limit, last, w)
 	}
-	began := time.Now()
 	err := s.query(ctx, p, limit, last, w)
-	guess.noteLocalRun(err == nil && s.isShort(began))
+	if err == nil && s.isShort() {
+		guess.noteShort()
+	}
 	return err
 }
 
@@ -99,33 +124,50 @@ func isForwardable(st ast.Stmt) bool {
 }
 
 // forward has a worker run a statement. After txn.ErrNotForwarded, the statement has had no effect.
-func (s *Session) forward(ctx context.Context, p *portal, plan *statement.Plan, guess *forwardGuess, w *pgwire.Writer) error {
+func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardable, guess *forwardGuess, last bool, w *pgwire.Writer) error {
 	r := s.runner
-	job := wire.Writer{B: make([]byte, 0, 512+len(p.statement.Text))}
-	job.Bytes(r.Identity())
-	r.WriteOrigin(&job)
-	writeRequest(&job, p, plan, w.IsSimple())
-	if len(job.B) > maxForwardedBytes {
+	data := wire.Writer{B: make([]byte, 0, 512+len(p.statement.Text))}
+	data.Bytes(r.Identity())
+	r.WriteOrigin(&data)
+	writeRequest(&data, r.Backend.State().Query, p, f.Plan, w.IsSimple())
+	if len(data.B) > maxForwardedBytes {
 		return txn.ErrNotForwarded
 	}
-	if err := r.Confirm(); err != nil { // this node may have been the manager when it parsed the statement
+	if err := r.Confirm(); err != nil { // the manager may have used its own leaders for this request
 		return err
 	}
-	r.Backend.Task.StepAside() // the worker has it admitted
-	mayWrite := plan.Writes || plan.Routines || plan.Procedure != nil
-	reply, err := r.Engine.DB.Forward(ctx, job.B, mayWrite)
+	job, err := r.NewJob(ctx, f.Plan)
 	if err != nil {
 		return err
 	}
-	in := wire.NewReader(reply)
-	v, hasRun := verdict(in.Uint()), in.Bool()
-	guess.noteVerdict(v)
-	if !hasRun {
-		return txn.ErrNotForwarded
+	job.Group, job.Data, job.IsLikelyRead = f.Group, data.B, !job.MayWrite || !guess.hasWritten.Load()
+	r.Backend.Task.StepAside() // the worker has it admitted
+	strongLocks := r.Engine.DB.StrongLocks()
+	reply, err := r.Engine.DB.Forward(ctx, &job)
+	if ctx.Err() != nil {
+		r.Engine.DB.Admission().NoteAbandoned() // it has probably waited at its worker, which cannot pace this node's logins
 	}
-	if err := s.readOutcome(in, p, w); err != nil {
+	if err != nil {
+		if errors.Is(err, txn.ErrNotForwarded) {
+			guess.group.Store(uint32(schema.SystemGroup)) // that group may be gone
+		}
 		return err
 	}
-	// This session's own transaction is empty. It ends too, whether or not the statement has been cancelled meanwhile.
-	return r.Commit(ctx)
+	in := wire.NewReader(reply)
+	if guess.note(readVerdict(in)); !in.Bool() {
+		// Whoever has locked a table meanwhile may have reset its sequence.
+		r.Sequences.ImportSpent(in, func() bool { return r.Engine.DB.StrongLocks() == strongLocks })
+		return txn.ErrNotForwarded
+	}
+	replies, err := s.readOutcome(in, p, job.Txn != nil)
+	result, tag := pgwire.CutTag(replies)
+	if w.Replay(result); err == nil {
+		// After autocommit, this session's own transaction is empty. It ends too, even if the statement has been cancelled meanwhile.
+		err = r.CommitIfLast(ctx, last)
+	}
+	if err == nil {
+		r.SendNotices()
+		w.Replay(tag)
+	}
+	return err
 }

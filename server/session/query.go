@@ -310,9 +310,6 @@ func (s *Session) beginResult(ctx context.Context, c *cursor, columns []pgwire.C
 	if plan := c.Plan; c.IsOnDemand() || !plan.Writes && plan.Locks == "" && (!plan.Routines || !isSuspendable) {
 		return nil
 	}
-	if s.runner.IsDelegated() {
-		c.enc.IgnoreProgress() // from the first row on, only the commit can tell whether a cancellation came in time
-	}
 	if err := c.hold(ctx); err != nil {
 		return err
 	}

@@ -239,7 +239,7 @@ func (s *Session) prepareStatement(ctx context.Context, p *portal, st *ast.Prepa
 	if s.runner.Prepared.Lookup(st.Name) != nil {
 		return sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", st.Name)
 	}
-	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, IsSQL: true, Described: p.statement.Described}
+	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, IsSQL: true, Body: st.Text, Described: p.statement.Described}
 	inner.Described.Kind = kindOf(st.Stmt)
 	for _, name := range st.Types {
 		t, err := planner.Type(name, s.runner.PlanOptions(s.runner.View(), nil, nil))

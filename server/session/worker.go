@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/session/internal/replication"
 	"github.com/dejaq/fasti/server/session/statement"
@@ -29,6 +29,8 @@ type worker struct {
 	*Session
 	identity string
 	replies  *pgwire.Writer
+	// attempts counts those of the running statement.
+	attempts int
 }
 
 // workers has a node's idle workers. It is safe for concurrent use.
@@ -69,7 +71,7 @@ func (ws *workers) take(identity []byte) (_ *worker, err error) {
 	}
 	ws.mu.Unlock()
 	s := &Session{portals: map[string]*portal{}, isWorker: true}
-	w := &worker{s, string(identity), pgwire.NewRecording(s.Encoding)}
+	w := &worker{Session: s, identity: string(identity), replies: pgwire.NewRecording(s.Encoding)}
 	if s.runner, err = statement.NewWorker(&ws.engine.Engine, sessionHost{s}, identity, w.replies, ws.rows); err != nil {
 		return nil, err
 	}
@@ -111,27 +113,24 @@ func (ws *workers) serve(ctx context.Context, g *txn.Guest, job []byte) error {
 // serve runs a statement for its origin, and sets the reply.
 func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error {
 	r, p := w.runner, new(portal)
-	began, nodeWaits := time.Now(), r.Backend.Task.NodeWaits()
+	ctx = admission.WithTask(ctx, r.Backend.Task)
+	nodeWaits := r.Backend.Task.NodeWaits()
 	reply := func(v verdict, hasRun bool, failure *sqlerr.Error) {
 		out := wire.Writer{B: make([]byte, 0, 96+len(w.replies.Recorded()))}
-		out.Uint(uint64(v))
+		v.write(&out)
 		if out.Bool(hasRun); hasRun {
-			w.writeOutcome(&out, p, w.replies.Recorded(), failure)
+			w.writeOutcome(&out, p, w.replies.Recorded(), failure, g.IsLent())
+		} else {
+			r.Sequences.ExportSpent(&out)
 		}
 		g.SetReply(out.B)
 	}
-	judge := func() verdict {
-		if t := r.CurrentTxn(); !w.isShort(began) || r.Backend.Task.NodeWaits() != nodeWaits || t != nil && t.WritesElsewhere() {
-			return verdictMiss
-		}
-		return verdictHit
-	}
 	var q request
-	ctx, leave := r.Visit(admission.WithTask(ctx, r.Backend.Task), g, in, func() error {
+	leave := r.Visit(g, in, func() error {
 		if p.statement.LastPlan.Definitions() != q.definitions {
 			return errOtherCatalog
 		}
-		reply(judge(), true, nil)
+		reply(w.judge(nodeWaits), true, nil)
 		return nil
 	})
 	defer leave()
@@ -139,29 +138,52 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 	if q = readRequest(in); in.Done() != nil {
 		return in.Done()
 	}
-	err := w.run(ctx, &q, p)
+	err := w.run(ctx, &q, p, g.IsLent())
 	if err == nil {
+		if g.IsLent() {
+			g.KeepLoan()
+		}
 		return nil
 	}
 	failure, isSQL := errors.AsType[*sqlerr.Error](r.Translate(err))
 	switch {
 	case errors.Is(err, txn.ErrUnknown):
 		return err
-	case errors.Is(context.Cause(ctx), statement.ErrNeedsOrigin):
-		reply(verdictNeedsOrigin, false, nil)
-	case !isSQL || isAboutNode(failure):
-		reply(verdictMiss, false, nil)
+	case errors.Is(context.Cause(ctx), txn.ErrNeedsOrigin):
+		reply(verdict{kind: verdictNeedsOrigin}, false, nil)
+	case !isSQL || isAboutNode(failure) || errors.Is(context.Cause(ctx), txn.ErrNotForwarded):
+		reply(verdict{kind: verdictMiss}, false, nil)
 	default:
-		position := failure.Pos // the origin turns it into characters
+		position, v := failure.Pos, w.judge(nodeWaits) // the origin turns the position into characters
 		failure, _ = errors.AsType[*sqlerr.Error](r.Fail(err, q.text))
-		failure.Pos = position
+		if failure.Pos = position; position > 0 {
+			failure.Pos += q.offset
+		}
 		w.replies.DropResult()
-		reply(judge(), true, failure)
+		reply(v, true, failure)
 	}
 	// A statement that the origin runs again is counted there.
 	r.Recorder.Rows.Take()
 	r.Recorder.Rows.TakeExamined()
 	return nil
+}
+
+// judge returns the verdict on a statement that has run. nodeWaits is that of its task at its beginning.
+func (w *worker) judge(nodeWaits int64) (v verdict) {
+	r := w.runner
+	if t := r.CurrentTxn(); t != nil {
+		v.hasWritten, v.elsewhere = t.HasWrites(), t.GroupElsewhere()
+	}
+	// The manager needs another node only for rows. Any other leader also asks for timestamps, but its query
+	// begins again if it has needed rows of another group.
+	hasFetched := r.Backend.Task.NodeWaits() != nodeWaits
+	if !r.Engine.DB.Leads(schema.SystemGroup) {
+		hasFetched = w.attempts > 1 && !v.hasWritten
+	}
+	if hasFetched || !w.isShort() || v.elsewhere != schema.SystemGroup {
+		v.kind = verdictMiss
+	}
+	return v
 }
 
 // isAboutNode reports whether an error may come from the worker's node and not from the statement. The origin
@@ -172,7 +194,7 @@ func isAboutNode(e *sqlerr.Error) bool {
 }
 
 // run is Session.execute for a forwarded statement. Its replies are complete before the commit begins.
-func (w *worker) run(ctx context.Context, q *request, p *portal) (err error) {
+func (w *worker) run(ctx context.Context, q *request, p *portal, isLent bool) (err error) {
 	r := w.runner
 	if r.View().DefinitionsRev() > q.definitions {
 		return errOtherCatalog
@@ -186,16 +208,23 @@ func (w *worker) run(ctx context.Context, q *request, p *portal) (err error) {
 	if p.statement.ParamTypes, err = w.typesOf(q.paramOIDs); err != nil || !isForwardable(p.statement.AST) {
 		return errOtherCatalog // the origin has found the types
 	}
-	p.params, p.results, w.taggedRows = q.params, q.results, 0
+	p.params, p.results, w.taggedRows, w.attempts = q.params, q.results, 0, 0
 	w.replies.Record(q.isSimple)
-	r.EnterStatement(q.text, p.statement.Described.Fingerprint, true, w.replies)
+	r.EnterStatement(q.query, p.statement.Described.Fingerprint, !isLent, w.replies)
 	defer r.LeaveStatement()
 	defer p.Close()
 	return r.WithCause(ctx, r.Settle(w.retryPortal(ctx, p, func() error {
+		w.attempts++
 		r.DeferConfirmation()
 		if err := w.attempt(ctx, p, 0, false, w.replies); err != nil {
 			return err
 		}
-		return r.Commit(ctx)
+		switch {
+		case !isLent:
+			return r.Commit(ctx)
+		case len(w.portals) > 0: // a function has left a cursor open
+			return r.NeedOrigin()
+		}
+		return r.HandBack(ctx)
 	})))
 }

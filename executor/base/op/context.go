@@ -82,9 +82,8 @@ type Session struct {
 	BackendPID     int32
 	// Query is what current_query() gives: the text that the client has sent.
 	Query string
-	// Clock is that of the session's node. Where it is nil, ClockOffset is added to this node's wall clock.
-	Clock       Clock
-	ClockOffset time.Duration
+	// Clock is that of the session's node, or nil for this node's wall clock.
+	Clock Clock
 	// Random makes the numbers of random(). Default one of the statement's own.
 	Random *Random
 	// Setting returns current_setting(name); ok false when there is none.
@@ -105,7 +104,7 @@ func (s *Session) Now() time.Time {
 	if s.Clock != nil {
 		return s.Clock.Now()
 	}
-	return time.Now().Add(s.ClockOffset)
+	return time.Now()
 }
 
 // Sequences gives the values of sequences, named by their ids.

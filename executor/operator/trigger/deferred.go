@@ -32,6 +32,12 @@ type deferredEvent struct {
 // size estimates the memory of the event.
 func (e *deferredEvent) size() int64 { return int64(256 + len(e.old.S) + len(e.now.S)) }
 
+// HasModes reports whether the transaction has run SET CONSTRAINTS.
+func (q *Queue) HasModes() bool { return q.deferred.hasAll || len(q.deferred.modes) > 0 }
+
+// IsDeferring reports whether the transaction has modes, or events to fire at its end.
+func (q *Queue) IsDeferring() bool { return q.HasModes() || len(q.deferred.events) > 0 }
+
 // Save returns the state for a savepoint.
 func (q *Queue) Save() Deferred { return q.deferred }
 

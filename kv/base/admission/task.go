@@ -80,6 +80,14 @@ func (t *Task) Waited() time.Duration {
 	return time.Duration(t.waited.Load())
 }
 
+// Worked returns about how long the task has worked since Finish. Waits do not count.
+func (t *Task) Worked() time.Duration {
+	if t == nil {
+		return 0
+	}
+	return time.Duration(t.steps.Load()) * stepLength
+}
+
 // Pace returns when the task may go on, or when ctx ends. It usually costs one reading of the clock.
 // The caller must not hold a mutex that short statements need.
 func (t *Task) Pace(ctx context.Context) {

@@ -27,7 +27,7 @@ var errReset = fmt.Errorf("%w: simulated", wire.ErrBroken)
 // Some rules matter only if one kind of request is late at just the right moment.
 var unluckyMethods = []string{
 	"group.stage", "group.stage", "group.unlock", "group.unlock", "group.lock", "site.lock-row", "group.commit",
-	"group.prepare", "group.decide", "group.resolve", "group.confirm", "manager.beat", delegateMethod, "",
+	"group.prepare", "group.decide", "group.resolve", "group.confirm", "manager.beat", forwardMethod, "",
 }
 
 // trip is what happens to one call.
@@ -195,7 +195,7 @@ func (p peers) Stream(ctx context.Context, node schema.NodeID, method string, re
 	request = bytes.Clone(request)
 	var hasFailed atomic.Bool
 	if err := p.exchange(ctx, node, method, func(ctx context.Context) bool {
-		if b := p.w.node(node).up(); b != nil && (method == delegateMethod || method == forwardMethod) && hasFailed.Load() {
+		if b := p.w.node(node).up(); b != nil && method == forwardMethod && hasFailed.Load() {
 			_, _ = b.mux.Serve(ctx, method, request, deafPipe{}, func() {})
 		}
 		return true
@@ -211,8 +211,8 @@ func (p peers) Stream(ctx context.Context, node schema.NodeID, method string, re
 	return &stream{Stream: s, ctx: ctx, method: method, link: p.link, site: b}, nil
 }
 
-// These are the streams that write.
-const delegateMethod, forwardMethod = "site.statement", "forward.run"
+// forwardMethod is the only stream that writes.
+const forwardMethod = "forward.run"
 
 // deafPipe belongs to a handler that does not know yet that its caller has gone.
 type deafPipe struct{}
@@ -232,7 +232,7 @@ type stream struct {
 func (s *stream) Recv() ([]byte, error) {
 	message, err := s.Stream.Recv()
 	l := s.link
-	if s.method == delegateMethod {
+	if s.method == forwardMethod {
 		if hook := l.beforeReply.Swap(nil); hook != nil {
 			if (*hook)(); s.ctx.Err() != nil { // the end of a real stream drops the messages on their way
 				return nil, wire.Broken(s.ctx)

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -30,6 +31,25 @@ func TestForwardScenarios(t *testing.T) {
 	})
 }
 
+// work is what a node does with a forwarded job.
+type work func(context.Context, *boot, *txn.DB, *txn.Guest) error
+
+// addWork returns the data of a job.
+func (w *world) addWork(f work) []byte {
+	data := binary.AppendUvarint(nil, w.lastWork.Add(1))
+	w.work.Store(string(data), f)
+	return data
+}
+
+func (w *world) doWork(ctx context.Context, b *boot, db *txn.DB, g *txn.Guest, data []byte) error {
+	if hook := w.jobHook.Load(); hook != nil {
+		(*hook)()
+	}
+	found, _ := w.work.Load(string(data))
+	f, _ := found.(work)
+	return f(ctx, b, db, g)
+}
+
 // forwardedJob says what the manager does with a job.
 type forwardedJob struct {
 	action action
@@ -43,9 +63,7 @@ type forwardedJob struct {
 
 // forward has a node forward a job. It returns when even a late request has been served.
 func (h home) forward(origin *node, j *forwardedJob) (string, error) {
-	manager, _ := h.leader.enterCoordinator()
-	defer manager.users.Done()
-	defer manager.db.ServeForwarded(func(ctx context.Context, g *txn.Guest, _ []byte) error {
+	data := h.addWork(func(ctx context.Context, _ *boot, db *txn.DB, g *txn.Guest) error {
 		if j.before != nil {
 			j.before()
 		}
@@ -53,11 +71,11 @@ func (h home) forward(origin *node, j *forwardedJob) (string, error) {
 			require.NoError(h.t, g.Begin(txn.ReadCommitted).Rollback(ctx))
 		}
 		r := &runner{ctx: ctx, x: g.Begin(txn.ReadCommitted), node: h.leader, table: h.meta.table, t: h.begin()}
-		r.x.Reliance = manager.db.NewReliance()
+		r.x.Reliance = db.NewReliance()
 		defer r.x.Reliance.Close()
 		err := r.statement(1, j.action)
 		if g.SetReply([]byte("done")); j.action == readOne {
-			g.LeaveToOrigin(r.x.Reliance)
+			require.NoError(h.t, g.LeaveToOrigin(ctx, r.x, r.x.Reliance))
 			r.t.at, r.t.reads = 0, nil // only the origin knows whether they count
 		}
 		if err == nil {
@@ -71,10 +89,10 @@ func (h home) forward(origin *node, j *forwardedJob) (string, error) {
 		}
 		j.commits.Add(1)
 		return j.failure
-	})()
+	})
 	c, _ := origin.enterCoordinator()
 	defer c.users.Done()
-	reply, err := c.db.Forward(c.ctx, nil, j.action == write)
+	reply, err := c.db.Forward(c.ctx, &txn.Job{Data: data, MayWrite: j.action == write})
 	time.Sleep(2 * lateBy)
 	return string(reply), err
 }

@@ -50,9 +50,6 @@ type transaction struct {
 	writes []key
 	// locks has the rows that it locked without writing them, and the timestamps at which it read them.
 	locks map[key]schema.Timestamp
-	// lockedAhead has the rows that it may have locked and read before it had the timestamp of that read.
-	// With each goes the number of transactions that had been acknowledged when the statement began.
-	lockedAhead map[key]int
 	// serializable means that its reads must still hold at its commit.
 	serializable bool
 	// provisional means that it may have read at the very timestamp of the last commit.
@@ -94,16 +91,10 @@ func (h *history) coordinator(last uint64) (ids *replica.TxnIDs, epoch uint64) {
 	return replica.NewTxnIDs(100, h.epochs), h.epochs
 }
 
-func (h *history) acknowledged() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.acked)
-}
-
 func (h *history) begin() *transaction {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	t := &transaction{n: uint32(len(h.txns) + 1), after: len(h.acked), reads: map[key]read{}, locks: map[key]schema.Timestamp{}, lockedAhead: map[key]int{}}
+	t := &transaction{n: uint32(len(h.txns) + 1), after: len(h.acked), reads: map[key]read{}, locks: map[key]schema.Timestamp{}}
 	h.txns = append(h.txns, t)
 	return t
 }
@@ -389,12 +380,6 @@ func (w *world) check() {
 		require.True(t, x.at == 0 || x.at > newest[x.after] || x.provisional && x.at == newest[x.after], "transaction %d read at %d after a commit at %d (S4)", x.n, x.at, newest[x.after])
 		for k, got := range x.reads {
 			want := w.visible(versions[k], x, k, got)
-			// If such a lock was lost in between, the read may be earlier than its timestamp. The commit then fails.
-			acknowledged, isAhead := x.lockedAhead[k]
-			mayHaveLostLock := isAhead && x.fate != committed && len(landed[x.n]) == 0
-			if mayHaveLostLock && strings.HasPrefix(want, got.value) && w.hasAcknowledged(acknowledged, k, got) {
-				continue
-			}
 			require.True(t, want == got.value, "transaction %d read %v at %d: %x, not %x (S1)", x.n, k, got.at, got.value, want)
 		}
 		there := landed[x.n]
@@ -462,14 +447,6 @@ func (w *world) visible(left []version, x *transaction, k key, got read) string 
 	return got.value
 }
 
-// hasAcknowledged reports whether a read has the writes of the first count acknowledged transactions.
-func (w *world) hasAcknowledged(count int, k key, got read) bool {
-	has := numbers(got.value)
-	return !slices.ContainsFunc(w.acked[:count], func(y *transaction) bool {
-		return slices.Contains(y.writes, k) && !slices.Contains(has, y.n)
-	})
-}
-
 // numbers returns those of the transactions that have written a value.
 func numbers(value string) (out []uint32) {
 	for ; value != ""; value = value[4:] {
@@ -506,4 +483,12 @@ func contents(w *world, m led, id schema.GroupID, f func(keys.Key, []byte)) (out
 		}
 	}
 	return out
+}
+
+// hasAcknowledged reports whether a read has the writes of the first count acknowledged transactions.
+func (w *world) hasAcknowledged(count int, k key, got read) bool {
+	has := numbers(got.value)
+	return !slices.ContainsFunc(w.acked[:count], func(y *transaction) bool {
+		return slices.Contains(y.writes, k) && !slices.Contains(has, y.n)
+	})
 }

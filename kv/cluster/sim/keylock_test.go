@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -36,11 +35,7 @@ func (r *runner) beginByKey(k byte) error {
 		IsPlanCurrent: func() bool { return b.roles.catalog.View().DefinitionsRev() == definitions },
 	}
 	defer r.x.LockAsRead(lock)
-	if len(r.table.Key) != 1 {
-		return r.x.Statement(r.ctx)
-	}
-	r.t.lockedAhead[key{row: k}] = r.node.w.acknowledged()
-	return r.x.StatementByKey(r.ctx, lock, []vector.Datum{vector.IntDatum(int64(k))})
+	return r.x.Statement(r.ctx)
 }
 
 // writeByKey appends to row 1 in a transaction block of its own.
@@ -106,6 +101,9 @@ func (c troupe) missingRow() {
 			if err == nil {
 				err = r.execute(row, readOne)
 			}
+			if err == nil {
+				_, err = r.x.TryLockKey(r.ctx, r.table, []vector.Datum{vector.IntDatum(int64(row))})
+			}
 			rival = c.transactAt(c.heir, txn.ReadCommitted, true, writeRow(row))
 			return r.rollBack(err)
 		})
@@ -120,36 +118,11 @@ func (c troupe) outsider() *node {
 	return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.leader && n != c.follower && n != c.heir })]
 }
 
-// The row's lock is lost, and the row changes, before the statement has its timestamp. Validation has to
-// notice that change although it lies below the timestamp (S2).
-func (c troupe) lockLostBeforeTimestamp() {
-	for range 3 { // another call of the node may take the delay
-		c = c.newTroupe()
-		n := c.follower
-		if n.up().leads(schema.SystemGroup) != nil { // the manager's own timestamps cannot be delayed
-			n = c.outsider()
-		}
-		var rival sync.WaitGroup
-		c.net.delayTimestamp(n.id)
-		c.transactAt(n, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-			id := r.x.ID()
-			rival.Go(func() {
-				time.Sleep(10 * time.Millisecond)
-				c.group.Unlock(id, 0)
-				c.writeByKey(c.leader)
-			})
-			r.byKey = true
-			return writeRow(1)(r)
-		})
-		rival.Wait()
-	}
-}
-
 // A transaction that has only locked a row by its key does not commit after the lock's term (S6).
 func (c troupe) lockedInEarlierTerm() {
 	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
 		forUpdate := &txn.KeyLock{Table: r.table, Strength: replica.Update, IsPlanCurrent: func() bool { return true }}
-		require.NoError(c.t, r.x.StatementByKey(r.ctx, forUpdate, []vector.Datum{vector.IntDatum(1)}))
+		require.NoError(c.t, r.x.Statement(r.ctx))
 		r.x.LockAsRead(forUpdate)
 		require.NoError(c.t, r.execute(1, lock))
 		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
@@ -177,14 +150,6 @@ func (c troupe) keyLockedInEarlierTerm() {
 	}
 }
 
-// A deposed leader returns no row to a node that still sends its requests there (S1).
-func (c troupe) deposedLocker() {
-	outsider := c.outsider()
-	c.newTroupe()
-	c.writeByKey(outsider) // it learns who leads
-	c.whileDeposed(func(c troupe) { c.writeByKey(outsider) })
-}
-
 // A statement that waits for the lock of its table does not hold its row meanwhile.
 func (c troupe) lockedTable() {
 	var client sync.WaitGroup
@@ -194,6 +159,12 @@ func (c troupe) lockedTable() {
 			return r.rollBack(err)
 		}
 		client.Go(func() { c.writeByKey(c.follower) })
+		client.Go(func() {
+			c.transactAt(c.leader, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+				r.lends = true
+				return writeRow(1)(r)
+			})
+		})
 		time.Sleep(50 * time.Millisecond)
 		r.x.Timeout = 50 * time.Millisecond
 		return writeRow(1)(r)
@@ -201,49 +172,4 @@ func (c troupe) lockedTable() {
 	if c.isUndisturbed() {
 		require.Equal(c.t, committed, f)
 	}
-}
-
-// The first copy of a request arrives after the second has found no row, and locks a row that has been
-// inserted meanwhile. The end of the transaction releases that lock.
-func (c troupe) lateLockRequest() {
-	const row = 32
-	c.net.delayNext("site.lock-row")
-	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-		err := r.beginByKey(row)
-		c.transactAt(c.heir, txn.ReadCommitted, true, writeRow(row))
-		time.Sleep(lateBy)
-		return r.rollBack(err)
-	})
-	f := c.transactAt(c.heir, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-		r.x.Timeout = 50 * time.Millisecond // the sweeper would take longer to find the lock
-		return writeRow(row)(r)
-	})
-	if c.isUndisturbed() {
-		require.Equal(c.t, committed, f)
-	}
-}
-
-// A row whose shard a move has closed cannot be locked. The client gets the error that asks it to try again.
-func (c troupe) movingRow() {
-	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-		roles := c.leader.up().roles
-		id, _, err := roles.oracle.Now(r.ctx, 1)
-		require.NoError(c.t, err)
-		move := &replica.Move{ID: id, Phase: replica.MoveSending}
-		for _, shard := range roles.cluster.View().AllShards(r.table.Storage()) {
-			move.Shards = append(move.Shards, shard.ID)
-		}
-		require.NoError(c.t, c.group.BeginMove(r.ctx, move))
-		export, err := c.group.Export(r.ctx, id)
-		require.NoError(c.t, err)
-		_, err = export.CloseShards(r.ctx)
-		require.NoError(c.t, errors.Join(err, export.Close()))
-
-		failure := r.beginByKey(1)
-		if c.isUndisturbed() {
-			require.ErrorIs(c.t, failure, txn.ErrLost)
-			require.NoError(c.t, c.group.EndMove(r.ctx, id, true, 0))
-		}
-		return r.rollBack(failure)
-	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// A delegated query does not see the rows of a transaction with DDL while it uses the plan from before that
+// A forwarded query does not see the rows of a transaction with DDL while it uses the plan from before that
 // DDL. The transaction commits after the coordinator has confirmed its metadata and before the site reads,
 // and the site's copy of the metadata lags.
 func (c troupe) lateQuery() {
@@ -30,7 +30,7 @@ func (c troupe) lateQuery() {
 	})
 	require.NoError(c.t, err)
 
-	for _, row := range []byte{2, batchedRow} { // both are confirmed while the site works
+	for _, row := range []byte{2, 4} { // both are confirmed while the site works
 		c = c.newTroupe()
 		answer, resume := make(chan outcomeOf, 1), make(chan struct{})
 		ended := c.transactAt(c.heir, txn.ReadCommitted, false, func(r *runner) (fate, error) {
@@ -54,7 +54,7 @@ func (c troupe) lateQuery() {
 		c.jobHook.Store(nil)
 		close(resume)
 		require.Equal(c.t, committed, ended)
-		if o := <-answer; o.isDelegated {
+		if o := <-answer; o.isForwarded {
 			c.expect(txn.ErrConflict, o)
 		}
 	}

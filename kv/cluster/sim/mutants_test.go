@@ -25,6 +25,8 @@ var queueWorld = [2]string{"kv/cluster/sim", "TestQueues"}
 
 var forwardScenarios = [2]string{"kv/cluster/sim", "TestForwardScenarios"}
 
+var loanScenarios = [2]string{"kv/cluster/sim", "TestLoanScenarios"}
+
 var relianceScenarios = [2]string{"kv/cluster/sim", "TestRelianceScenarios"}
 
 var provisionalScenarios = [2]string{"kv/cluster/sim", "TestProvisionalScenarios"}
@@ -657,7 +659,7 @@ var protocolMutants = []mutant{
 		{"kv/txn/guest.go", "err == nil && awaitsAnswer {\n\t\t_, err = g.pipe.Recv()", "true {\n\t\terr = nil"},
 	}},
 	{"an origin runs a lost job again without an abort", forwardScenarios, []edit{
-		{"kv/txn/forward.go", "errors.Is(err, wire.ErrUnreachable) ||", "errors.Is(err, wire.ErrUnreachable) || mayWrite ||"},
+		{"kv/txn/forward.go", "errors.Is(err, wire.ErrUnreachable) ||", "errors.Is(err, wire.ErrUnreachable) || job.MayWrite ||"},
 	}},
 	{"an origin witnesses a term that it has left", forwardScenarios, []edit{
 		{"kv/txn/forward.go", "g.Witness() == witness", "g.Witness().Replica == witness.Replica"},
@@ -669,7 +671,7 @@ var protocolMutants = []mutant{
 		{"kv/txn/provisional.go", "case p.isConfirmed:", "case p.isConfirmed, p.term != 0:"},
 	}},
 	{"a duplicate key is reported unconfirmed", provisionalScenarios, []edit{
-		{"kv/txn/provisional.go", "case p.isVisiting():\n\t\treturn err //", "case p.isVisiting(), p.isBlind:\n\t\treturn err //"},
+		{"kv/txn/provisional.go", "case p == nil || errors.Is(err, ErrUnknown):", "case p == nil || errors.Is(err, ErrUnknown), err != nil && p.isBlind:"},
 	}},
 	{"a confirmation ignores the leader's term", provisionalScenarios, []edit{
 		{"kv/txn/provisional.go", "!s.vouched.Has(p.group.ID(), p.term)", "!s.vouched.Has(p.group.ID(), p.term) && false"},
@@ -704,32 +706,47 @@ var protocolMutants = []mutant{
 	{"a barrier skips every commit that waits for the oracle", [2]string{"kv/replication/replica", "TestReadBarrierWaitsForDeciding"}, []edit{
 		{"kv/replication/replica/barrier.go", "d.ts == 0 && d.above < ts || ", ""},
 	}},
-	{"a site answers a query without confirming its term", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "p.confirmTerm(replica.WithWitness(ctx, id, witness))", "replica.WithWitness(ctx, id, witness).Err()"},
+	{"a guest answers a query without confirming its term", provisionalScenarios, []edit{
+		{"kv/txn/guest.go", "if !g.leaveTerm(p.groupTerm()) {", "if false {"},
 	}},
-	{"a coordinator does not confirm the metadata of a delegated query", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "db.confirmBasis(ctx, &d.p.basis)", "db.stampForReader(ctx, 1)"},
+	{"an origin does not confirm the metadata of a query", provisionalScenarios, []edit{
+		{"kv/txn/forward.go", "err == nil && f.db.isCurrent(basis, f.stamp.view)", "err == nil && basis != nil"},
 	}},
-	{"a site reads above the timestamp that has confirmed the metadata", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "readTS > d.confirmedAt", "readTS == 0"},
+	{"a guest reads above the timestamp that has confirmed the metadata", provisionalScenarios, []edit{
+		{"kv/txn/forward.go", "readTS > f.stamp.first", "readTS == 0"},
 	}},
-	{"a query in a batch does not confirm its metadata", provisionalScenarios, []edit{
-		{"kv/txn/delegate_batch.go", "!db.isCurrent(&d.p.basis, view) || ", "view == nil || "},
+	{"a cancellation drops the reply of a forwarded write", [2]string{"kv/cluster/sim", "TestCancelledForwarding"}, []edit{
+		{"kv/txn/forward.go", "f.cancel(streaming, hangUp) })", "hangUp(nil) })"},
+		{"kv/txn/forward.go", "case errors.Is(err, wire.ErrUnreachable) ||", "case ctx.Err() != nil || errors.Is(err, wire.ErrUnreachable) ||"},
 	}},
-	{"a manager takes any answer of a site for a witness", provisionalScenarios, []edit{
-		{"kv/replication/route/with_call.go", "return witnesses[0]", "return replica.Witness{Replica: witnesses[0].Replica, Term: system.Serving()}"},
+
+	// The rules of lent transactions.
+	{"an origin forgets the term of a borrowed lock", loanScenarios, []edit{
+		{"kv/txn/loan_codec.go", "at.term, at.unwritten = term, unwritten", "at.term, at.unwritten = term&0, unwritten"},
 	}},
-	{"a lost answer counts as a refusal", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "case errors.Is(err, wire.ErrUnreachable):", "default:"},
+	{"an origin keeps the statement of a deposed borrower", loanScenarios, []edit{
+		{"kv/txn/loan.go", "err == nil && isKept && isConfirmed", "err == nil && isKept"},
 	}},
-	{"a cancellation drops the result of a delegated write", [2]string{"kv/cluster/sim", "TestCancelledDelegation"}, []edit{
-		{"kv/txn/delegate.go", "d.mayCommit && expected != ExpectPredicted", "false"},
+	{"an origin keeps the locks of a statement that does not count", loanScenarios, []edit{
+		{"kv/txn/loan.go", "err = t.RollbackTo(l.before)", "err = nil"},
 	}},
-	{"a site commits a result that was not predicted", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "else if !isRight {", "else if !isRight && !isMade {"},
+	{"a transaction goes on under the name of a lost loan", loanScenarios, []edit{
+		{"kv/txn/forward.go", "return nil, f.loan.abandon()", "return nil, ErrNotForwarded"},
 	}},
-	{"a failure is reported although the site has committed", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "(!wantsCommit || !d.hasResult)", "!d.hasResult"},
+	{"a late query unlocks rows", loanScenarios, []edit{
+		{"kv/txn/loan.go", "if !mayLock {", "if !mayLock && false {"},
+	}},
+	{"an origin ignores a table lock during the reply", loanScenarios, []edit{
+		{"kv/txn/loan.go", "db.tables.Excluded.Since(storage, l.excluded)", "false"},
+	}},
+	{"an origin does not take table locks over", loanScenarios, []edit{
+		{"kv/txn/loan.go", "err := db.lockHere(ctx, t.holder(), storage, m, level, t.lockWait(false))", "var err error"},
+	}},
+	{"a borrower asks for the table locks of its origin", loanScenarios, []edit{
+		{"kv/txn/loan.go", "t.locks.Assume(storage, m, level)", "_ = t"},
+	}},
+	{"an origin forgets the term of a borrowed advisory lock", loanScenarios, []edit{
+		{"kv/txn/loan.go", "a.term.Store(term)", "_ = term"},
 	}},
 
 	// The rules of statements that lock a row by its key.
@@ -744,19 +761,6 @@ var protocolMutants = []mutant{
 	}},
 	{"a site locks a key that has no row", provisionalScenarios, []edit{
 		{"kv/txn/internal/remotescan/lock.go", "len(before.Value) == 0 || err != nil", "len(before.Value) < 0 || err != nil"},
-	}},
-	{"a site returns the version from before its lock", provisionalScenarios, []edit{
-		{"kv/txn/internal/remotescan/lock.go", "_, term, err := g.Lock(", "v, _ := e.newestRow(l.Locator)\n_, term, err := g.Lock("},
-		{"kv/txn/internal/remotescan/lock.go", "v, err := e.newestRow(l.Locator)", ""},
-	}},
-	{"a site locks and reads a row without confirming its term", provisionalScenarios, []edit{
-		{"kv/txn/internal/remotescan/lock.go", "e.barrierFor(replica.WithWitness(ctx, id, witness), g, &point, list)", "replica.WithWitness(ctx, id, witness).Err()"},
-	}},
-	{"a statement uses a locked row that is above its timestamp", provisionalScenarios, []edit{
-		{"kv/txn/keylock_ahead.go", "row.TS > t.readTS {", "row.TS > t.readTS && false {"},
-	}},
-	{"a commit does not name the term of a lock that was taken ahead", provisionalScenarios, []edit{
-		{"kv/txn/keylock.go", "lockAnswer{term: k.ahead.Term}", "lockAnswer{}"},
 	}},
 	{"a commit does not name the term of a referenced row's lock", provisionalScenarios, []edit{
 		{"kv/txn/keylock_share.go", "lockAnswer{term: row.Term}", "lockAnswer{}"},
@@ -787,18 +791,6 @@ var protocolMutants = []mutant{
 	}},
 	{"a reference to an unavailable group delays every commit", referenceScenarios, []edit{
 		{"kv/replication/route/references.go", "if !g.isSilent.Load() {", "if !g.isSilent.Load() || true {"},
-	}},
-	{"a row that was read ahead is validated against the statement's timestamp", provisionalScenarios, []edit{
-		{"kv/txn/keylock_ahead.go", "max(before.hold, row.TS)", "t.readTS"},
-	}},
-	{"a row is locked before its table", provisionalScenarios, []edit{
-		{"kv/txn/keylock_ahead.go", "t.lockWait(false)) != nil {", "t.lockWait(false)) != nil && false {"},
-	}},
-	{"a transaction forgets that an earlier copy of its request may hold a lock", provisionalScenarios, []edit{
-		{"kv/txn/keylock_ahead.go", " && !row.IsRepeated:", ":"},
-	}},
-	{"a lock in a moving shard fails with an internal error", provisionalScenarios, []edit{
-		{"kv/txn/keylock_ahead.go", "failure = errors.Join(ErrLost, failure)", "_ = failure"},
 	}},
 	{"SKIP LOCKED gives back a lock that it has not taken", [2]string{"kv/replication/replica", "TestLock"}, []edit{
 		{"kv/replication/replica/lock.go", "l.locks.GiveBack(o, h)", "l.locks.UnlockKey(o, h)"},

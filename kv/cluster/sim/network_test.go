@@ -20,7 +20,7 @@ import (
 // network carries messages late, twice, in another order, or not at all.
 type network struct {
 	paused atomic.Pointer[pausedCall]
-	// beforeReply, if set, is called once, while the next reply to a delegated statement is on its way.
+	// beforeReply, if set, is called once, while the next reply to a forwarded statement is on its way.
 	beforeReply atomic.Pointer[func()]
 
 	w *world

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,9 +26,9 @@ import (
 // This file has the autocommit statements of the simulated clients, which are provisional where they
 // can be, and the scenarios for their rules.
 
-// job is such a statement. It implements txn.Job.
+// job is such a statement.
 type job struct {
-	roles  *roles
+	w      *world
 	action action
 	row    byte
 	number uint32 // of the transaction
@@ -35,54 +37,24 @@ type job struct {
 	footprint txn.Footprint
 }
 
-func (r *roles) newJob(a action, row byte, number uint32) *job {
-	j := &job{roles: r, action: a, row: row, number: number}
+func (w *world) newJob(a action, row byte, number uint32) *job {
+	j := &job{w: w, action: a, row: row, number: number}
 	j.footprint.Reads = a != insert
-	j.footprint.Add(r.w.meta.table, a != readAll)
-	if other := r.w.otherTable.Load(); other != nil {
+	j.footprint.Add(w.meta.table, a != readAll)
+	if other := w.otherTable.Load(); other != nil {
 		j.footprint.Add(other, false)
 	}
 	return j
 }
 
-func (j *job) encode() []byte {
-	return binary.BigEndian.AppendUint32([]byte{byte(j.action), j.row}, j.number)
-}
-
-func (r *roles) openJob(b []byte) (txn.Job, error) {
-	if hook := r.w.jobHook.Load(); hook != nil {
-		(*hook)()
-	}
-	return r.newJob(action(b[0]), b[1], binary.BigEndian.Uint32(b[2:])), nil
-}
-
-func (j *job) Footprint() *txn.Footprint { return &j.footprint }
-
-func (j *job) expectation() txn.Expectation {
-	switch {
-	case j.row%2 == 1:
-		return txn.ExpectWrite
-	case j.action == write:
-		return txn.ExpectPredicted
-	}
-	return txn.ExpectNoWrite
-}
-
-// The prediction for a write of mispredictedRow is wrong.
-const mispredictedRow = 100
-
-func (j *job) Prediction() (isMade, isRight bool) {
-	return j.expectation() == txn.ExpectPredicted, j.row != mispredictedRow
-}
-
-// Run returns the timestamp of the statement and the rows that it has read.
-func (j *job) Run(ctx context.Context, x *txn.Txn, dst []byte) ([]byte, error) {
-	if hook := j.roles.w.runHook.Swap(nil); hook != nil {
+// run returns the timestamp of the statement and the rows that it has read.
+func (j *job) run(ctx context.Context, b *boot, x *txn.Txn, isForwarded bool) ([]byte, error) {
+	if hook := j.w.runHook.Swap(nil); hook != nil {
 		if (*hook)(ctx); ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 	}
-	tbl, w := j.roles.w.meta.table, wire.Writer{B: dst}
+	tbl, w := j.w.meta.table, wire.Writer{}
 	if j.action == insert {
 		w.Uint(0)
 		w.Len(0)
@@ -95,13 +67,13 @@ func (j *job) Run(ctx context.Context, x *txn.Txn, dst []byte) ([]byte, error) {
 	// A leader that is deposed during the statement may read at a timestamp above its successor's first
 	// commits. That equals a read at its own last commit, which is the timestamp to check.
 	last := schema.Timestamp(0)
-	for _, g := range j.roles.b.host.Groups() {
+	for _, g := range b.host.Groups() {
 		for _, s := range g.Shards(tbl.Storage()) {
 			last = max(last, s.LastTS)
 		}
 	}
 	at := x.ReadTS()
-	if x.ID().Node() != j.roles.b.id && j.action != write && last != 0 {
+	if isForwarded && j.action != write && last != 0 {
 		at = min(at, last)
 	}
 	w.Uint(uint64(at))
@@ -112,13 +84,10 @@ func (j *job) Run(ctx context.Context, x *txn.Txn, dst []byte) ([]byte, error) {
 	return w.B, nil
 }
 
-// A readAll travels in a batch if its row, which it ignores otherwise, is a multiple of batchedRow.
-const batchedRow = 3
-
 // outcomeOf is what the client of an autocommit statement hears, and how the statement has run.
 type outcomeOf struct {
 	err                        error
-	isProvisional, isDelegated bool
+	isProvisional, isForwarded bool
 }
 
 // autocommit runs one statement through a node, as package statement does.
@@ -139,36 +108,75 @@ func (w *world) autocommitIn(n *node, a action, row byte, wrap func(context.Cont
 		if b == nil {
 			return r.rollBack(txn.ErrClosed)
 		}
-		ctx, x, j := wrap(r.ctx), r.x, b.roles.newJob(a, row, r.t.n)
-		x.CallerRetries, x.Keys, r.t.provisional = true, txn.FirstKeysAtCommit, true
-		if a == write || a == insert {
+		ctx, j, db := wrap(r.ctx), w.newJob(a, row, r.t.n), r.db
+		if r.t.provisional = true; a == write || a == insert {
 			r.t.writes = []key{{row: row}}
 		}
 		var result []byte
-		o.isDelegated, o.err = x.BeginProvisional(ctx, b.roles.catalog.View().DefinitionsRev(), &j.footprint, true)
-		switch o.isProvisional = x.IsProvisional(); {
-		case o.err != nil:
-		case o.isDelegated && a == readAll && row%batchedRow == 0:
-			result, o.err = x.DelegateQuery(ctx, j.encode())
-		case o.isDelegated:
-			if result, _, o.err = x.Delegate(ctx, j.encode(), j.expectation()); result == nil {
-				result = []byte{0, 0} // no timestamp and no reads
-			}
-		default:
-			result, o.err = j.Run(ctx, x, nil)
+		group, definitions := db.GroupOf(&j.footprint), b.roles.catalog.View().DefinitionsRev()
+		if o.isForwarded = j.footprint.Reads && group != schema.SystemGroup && !db.Leads(group) && db.MayForward(); o.isForwarded {
+			result, o.isProvisional, o.err = j.forward(ctx, db, group, definitions)
+		} else {
+			o.err = j.commit(ctx, b, r.x, definitions, false, func(rows []byte) error {
+				result = rows
+				return fail()
+			}, func() { o.isProvisional = true })
 		}
 		if o.err == nil {
-			o.err = fail()
-		}
-		if o.err != nil {
-			o.err = x.ConfirmFailure(ctx, o.err)
-			_ = x.Rollback(ctx)
-		} else if o.err = x.Commit(ctx); o.err == nil {
 			w.noteResult(r.t, result, o)
 		}
 		return end(o.err)
 	})
 	return o
+}
+
+// commit runs the job in a transaction, and ends that. It calls onProvisional if the job begins like that.
+func (j *job) commit(ctx context.Context, b *boot, x *txn.Txn, definitions int64, isForwarded bool, beforeCommit func([]byte) error, onProvisional func()) error {
+	x.CallerRetries, x.Keys, x.Timeout = true, txn.FirstKeysAtCommit, 500*time.Millisecond
+	err := x.BeginProvisional(ctx, definitions, &j.footprint)
+	if x.IsProvisional() {
+		onProvisional()
+	} else if err == nil && b.roles.catalog.View().DefinitionsRev() != definitions {
+		err = txn.ErrConflict // its timestamp is too new for its plan
+	}
+	var result []byte
+	if err == nil {
+		result, err = j.run(ctx, b, x, isForwarded)
+	}
+	if err == nil {
+		err = beforeCommit(result)
+	}
+	if err == nil {
+		return x.Commit(ctx)
+	}
+	err = x.ConfirmFailure(ctx, err)
+	_ = x.Rollback(ctx)
+	return err
+}
+
+// forward has the leader of a group run the job. If that has had no effect, the error is a conflict, or that of ctx.
+func (j *job) forward(ctx context.Context, db *txn.DB, group schema.GroupID, definitions int64) (result []byte, isProvisional bool, err error) {
+	var wasProvisional atomic.Bool
+	data := j.w.addWork(func(ctx context.Context, b *boot, _ *txn.DB, g *txn.Guest) error {
+		x := g.Begin(txn.ReadCommitted)
+		err := j.commit(ctx, b, x, definitions, true, func(result []byte) error {
+			if g.SetReply(result); x.HasWrites() {
+				return nil
+			}
+			return g.LeaveToOrigin(ctx, x, nil)
+		}, func() { wasProvisional.Store(true) })
+		if err != nil && !errors.Is(err, txn.ErrUnknown) {
+			g.SetReply(nil)
+			return nil
+		}
+		return err
+	})
+	// The origin of an even row takes its timestamp while the leader works.
+	result, err = db.Forward(ctx, &txn.Job{Group: group, Data: data, MayWrite: j.action != readAll, IsLikelyRead: j.row%2 == 0})
+	if errors.Is(err, txn.ErrNotForwarded) {
+		err = cmp.Or(ctx.Err(), txn.ErrConflict)
+	}
+	return result, wasProvisional.Load(), err
 }
 
 // noteResult records the reads of a statement that has succeeded. Only those have to be right.
@@ -182,8 +190,8 @@ func (w *world) noteResult(t *transaction, result []byte, o outcomeOf) {
 	if o.isProvisional {
 		w.count(&w.Provisional)
 	}
-	if o.isDelegated {
-		w.count(&w.Delegated)
+	if o.isForwarded {
+		w.count(&w.Forwarded)
 	}
 }
 
@@ -197,12 +205,11 @@ func TestProvisionalScenarios(t *testing.T) {
 		w.startWithRows()
 		w.leaveManager()
 		for _, scenario := range []func(troupe){
-			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
-			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
-			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.lockLostBeforeTimestamp,
-			troupe.lockedInEarlierTerm, troupe.deposedLocker, troupe.lockedTable, troupe.lateLockRequest, troupe.movingRow,
-			troupe.keyLockedInEarlierTerm,
-			troupe.wrongPrediction, troupe.firstShard, troupe.changedShards,
+			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.newTerm,
+			troupe.concurrentQueries, troupe.deposedLeader, troupe.deposedSite, troupe.changedCatalog,
+			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow,
+			troupe.lockedInEarlierTerm, troupe.lockedTable, troupe.keyLockedInEarlierTerm,
+			troupe.firstShard, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}
@@ -276,28 +283,13 @@ func (c troupe) preparedCommit() {
 	c.net.delayNext("")
 }
 
-// A delegated statement that was reported as failed does not commit when its request arrives late (S3).
+// A forwarded statement that was reported as failed does not commit when its request arrives late (S3).
 func (c troupe) lateRequest() {
-	for _, row := range []byte{1, 2} { // the second has a prediction
-		c.net.delayNext(delegateMethod)
+	for _, row := range []byte{1, 2} {
+		c.net.delayNext(forwardMethod)
 		c.expect(txn.ErrConflict, c.autocommit(c.follower, write, row))
 		time.Sleep(2 * lateBy)
 	}
-}
-
-// A statement that fails at its coordinator after the site has committed is not reported as failed (S3).
-func (c troupe) failureAfterCommit() {
-	for _, row := range []byte{1, 2} {
-		c.expect(txn.ErrUnknown, c.autocommitFailing(c.follower, write, row, func() error {
-			time.Sleep(100 * time.Millisecond)
-			return errors.New("out of memory")
-		}))
-	}
-}
-
-// A site commits nothing that its coordinator would misreport if the reply were lost.
-func (c troupe) wrongPrediction() {
-	c.expect(txn.ErrConflict, c.autocommit(c.follower, write, mispredictedRow))
 }
 
 // The first statement in a term takes a timestamp. A restart may have made the leader forget its highest commit.
@@ -305,11 +297,11 @@ func (c troupe) newTerm() {
 	require.NoError(c.t, c.group.Transfer(c.t.Context(), c.heirID))
 	time.Sleep(20 * time.Millisecond)
 	o := c.autocommit(c.heir, readOne, 1)
-	require.False(c.t, o.isProvisional && !o.isDelegated)
+	require.False(c.t, o.isProvisional && !o.isForwarded)
 }
 
-// Concurrent queries share batches, of which some are full. Each sees the commit that preceded it (S1).
-func (c troupe) sharedBatches() {
+// Concurrent queries share their timestamps. Each sees the commit that preceded it (S1).
+func (c troupe) concurrentQueries() {
 	for _, n := range []*node{c.follower, c.heir} {
 		var clients sync.WaitGroup
 		for i := range 20 {
@@ -317,7 +309,7 @@ func (c troupe) sharedBatches() {
 				if i%4 == 0 {
 					c.autocommit(c.leader, write, byte(i/4))
 				}
-				c.autocommit(n, readAll, batchedRow)
+				c.autocommit(n, readAll, byte(i))
 			})
 		}
 		clients.Wait()
@@ -358,36 +350,6 @@ func (w *world) deposeSilently(g *replica.Group, heir uint64) {
 	time.Sleep(10 * time.Millisecond)
 }
 
-// A deposed manager gives no timestamp with a call, whether it makes the call or answers it (S4).
-func (c troupe) deposedManager() {
-	const method = "test.echo"
-	for _, n := range c.nodes {
-		defer n.up().roles.router.Mux().Handle(method, func(_ context.Context, request []byte) ([]byte, error) { return request, nil })()
-	}
-	for _, managerCalls := range []bool{true, false} {
-		c.settle()
-		replicas, _ := c.members(schema.SystemGroup)
-		old, heir := replicas[0], replicas[1]
-		caller, callee := old.id, heir.id
-		if !managerCalls { // a node without a replica still takes the old manager for the leader
-			outsider := slices.IndexFunc(c.nodes, func(n *node) bool { return n.up().host.Group(schema.SystemGroup) == nil })
-			caller, callee = c.nodes[outsider].id, old.id
-		}
-		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
-		oracle := c.node(caller).up().roles.oracle
-		_, _, err := oracle.Now(ctx, 1)
-		require.NoError(c.t, err)
-		c.deposeSilently(old.Group, heir.Replica())
-		newer, _, err := c.node(heir.id).up().roles.oracle.Now(ctx, 1)
-		require.NoError(c.t, err)
-		if ts, _, _, err := oracle.NowWithCall(ctx, ctx, callee, method, []byte("request")); err == nil {
-			require.Greater(c.t, ts, newer)
-		}
-		cancel()
-		old.SetSilent(false)
-	}
-}
-
 // A deposed leader answers nothing: no rows, no error, and no ordinary query either (S1).
 func (c troupe) deposedLeader() {
 	c.whileDeposed(func(c troupe) { c.autocommit(c.leader, readOne, 1) })
@@ -409,7 +371,7 @@ func (c troupe) deposedLeader() {
 // A site confirms its term too. A node without a replica of the group keeps sending to the old leader.
 func (c troupe) deposedSite() {
 	outsider := c.outsider()
-	for _, row := range []byte{1, batchedRow, 1, batchedRow} { // its last statement tells it who leads
+	for _, row := range []byte{1, 2} { // its last statement tells it who leads
 		c.newTroupe()
 		c.autocommit(outsider, readAll, 1)
 		c.autocommit(outsider, readAll, 1)
@@ -451,7 +413,7 @@ func (c troupe) changedCatalog() {
 		c.refusedAfter(change, c.follower, insert, row)
 	}
 	// The site has not heard of the change either, so it cannot notice it for the coordinator.
-	for _, row := range []byte{1, 2, batchedRow} {
+	for _, row := range []byte{1, 2} {
 		c = c.newTroupe()
 		c.net.stall(c.leader.id, 300*time.Millisecond)
 		c.refusedAfter(change, c.follower, readAll, row)
@@ -469,13 +431,12 @@ func (c troupe) changedCatalog() {
 	c = c.newTroupe()
 	change(b.roles, by)
 	time.Sleep(lateBy)
-	c.autocommit(c.follower, readAll, 1)
 	c.net.delayTimestamp(c.leader.id)
 	answer := make(chan outcomeOf, 1)
 	go func() { answer <- c.autocommit(c.follower, readAll, 2) }() // an even row is confirmed while the site works
 	time.Sleep(10 * time.Millisecond)
 	change(b.roles, by)
-	if o := <-answer; o.isDelegated {
+	if o := <-answer; o.isForwarded {
 		c.expect(txn.ErrConflict, o)
 	}
 }
@@ -485,7 +446,7 @@ func (c troupe) changedCatalog() {
 func (c troupe) firstShard() {
 	defer c.otherTable.Store(nil)
 	for i, s := range []struct {
-		isDelegated bool
+		isForwarded bool
 		action      action
 		row         byte
 	}{
@@ -495,7 +456,6 @@ func (c troupe) firstShard() {
 		{true, write, 2},
 		{true, readOne, 1},
 		{true, readAll, 2},
-		{true, readAll, batchedRow},
 	} {
 		by, b := c.heir.enterCoordinator()
 		empty, err := b.roles.catalog.As(by.Coordinator).CreateTable(by.ctx, schema.Table{
@@ -511,7 +471,7 @@ func (c troupe) firstShard() {
 			require.NoError(c.t, replicas[0].Transfer(c.t.Context(), replicas[other].Replica()))
 		}
 		n := c.leader
-		if s.isDelegated {
+		if s.isForwarded {
 			n = c.follower
 			c.net.stall(c.leader.id, 300*time.Millisecond)
 		}

@@ -307,7 +307,7 @@ func (r *roles) coordinate(ctx context.Context) {
 			})
 		})
 	}
-	stopDelegated := db.ServeDelegated(r.openJob)
+	stopForwarded := db.ServeForwarded(func(ctx context.Context, g *txn.Guest, job []byte) error { return r.w.doWork(ctx, r.b, db, g, job) })
 	if db.Sync(ctx) == nil {
 		r.setCoordinator(c)
 		r.w.count(&r.w.Coordinators)
@@ -323,7 +323,7 @@ func (r *roles) coordinate(ctx context.Context) {
 	}
 	cancel()
 	db.Halt()
-	stopDelegated()
+	stopForwarded()
 	c.users.Wait()
 	c.mover.Close()
 	require.NoError(r.w.t, db.Close())
@@ -357,6 +357,9 @@ func (r *roles) options(self live.Coordinator) txn.Options {
 	}
 	if r.w.caches() && self.Node%2 == 1 {
 		o.StageBytes = 0 // the default, because staged commits are never deferred
+	}
+	if r.w.lendsWrites {
+		o.StageBytes = 0
 	}
 	if !r.w.collects {
 		o.CollectInterval = -1

@@ -68,8 +68,9 @@ func (w *world) transactAt(n *node, isolation txn.Isolation, early bool, run fun
 	defer cancel()
 	x := c.db.Begin(isolation)
 	t.serializable = isolation == txn.Serializable
-	x.Locking = txn.Locking{Early: early, Timeout: 500 * time.Millisecond}
-	f, err := run(&runner{ctx: ctx, x: x, node: n, table: w.meta.table, t: t})
+	x.Locking = txn.Locking{Early: early, Timeout: 500 * time.Millisecond, Advisory: c.db.Advisory(0, func() {})}
+	defer x.Advisory.Close()
+	f, err := run(&runner{ctx: ctx, x: x, db: c.db, node: n, table: w.meta.table, t: t})
 	if errors.Is(err, replica.ErrTooOld) && !b.dead.Load() && !w.meta.isDead(w.t, c.Coordinator) {
 		w.t.Errorf("transaction %d of the living coordinator of node %d: %v (S7)", t.n, c.Node, err)
 	}
@@ -193,18 +194,21 @@ const (
 type runner struct {
 	ctx   context.Context
 	x     *txn.Txn
+	db    *txn.DB
 	node  *node // of the coordinator
 	table *schema.Table
 	t     *transaction
 	// byKey makes the statements that write lock their row as they read it. restarts counts all restarts.
 	byKey    bool
 	restarts int
+	// lends has other nodes run the statements, where they can.
+	lends bool
 }
 
 // try runs a random transaction. It uses each row in one step at most.
 func (r *runner) try(rng *rand.Rand) (fate, error) {
 	ctx := r.ctx
-	r.byKey = r.t.n%3 > 0
+	r.byKey, r.lends = r.t.n%3 > 0, r.t.n%2 == 0
 	for i, k := range rng.Perm([]int{rows, rows, hotRows}[rng.IntN(3)])[:1+rng.IntN(4)] {
 		a := []action{readOne, lock, write, write, write}[rng.IntN(5)]
 		if i == 0 {
@@ -306,6 +310,11 @@ func end(err error) (fate, error) {
 
 // statement runs an action, and restarts it a few times if it meets a concurrent change.
 func (r *runner) statement(k byte, a action) error {
+	if r.lends && r.x.Early && r.x.MayLend() && r.db.MayForward() {
+		if err := r.lend(k, a, func(*runner) {}); !errors.Is(err, txn.ErrNotForwarded) {
+			return err
+		}
+	}
 	for restarts := 0; ; restarts++ {
 		err := r.begin(k, a)
 		if err == nil {

@@ -62,6 +62,7 @@ func (w *world) run() {
 		w.start()
 	} else {
 		w.inOneGroup = w.seed%8 == 1 || w.seed%16 == 7
+		w.lendsWrites = w.seed%10 == 3
 		w.startCluster(w.rng.IntN(2) == 0)
 		// In the other worlds, the faults begin while the groups grow from one replica to three.
 		if w.rng.IntN(4) > 0 {

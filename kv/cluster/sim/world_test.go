@@ -40,8 +40,9 @@ type counts struct {
 	Moves int
 	// ShardMoves counts the moves of shards that have switched, and FailedMoves the other attempts.
 	ShardMoves, FailedMoves int
-	// Provisional counts the provisional statements that succeeded, and Delegated those of them that ran on another node.
-	Provisional, Delegated int
+	// Provisional counts the provisional statements that succeeded, and Forwarded those of them that ran on another node.
+	// Lent counts the statements of open transactions that did.
+	Provisional, Forwarded, Lent int
 	// Locks counts the row locks that were checked against a commit timestamp (S6).
 	Locks  int
 	Sealed int // faults that met a node with rows that a segment alone has
@@ -85,10 +86,15 @@ type world struct {
 	inOneGroup bool
 	// offsets has what the oracles have saved about the jumps of clocks (clocks_test.go).
 	offsets atomic.Value
+	// lendsWrites keeps small writes in memory, so that a transaction can be lent after it has written.
+	lendsWrites bool
 
 	// stageHook, if set, is called between the steps of each move.
 	stageHook atomic.Pointer[func(move.Stage)]
-	// jobHook, if set, is called when a delegated statement has reached its site.
+	// work has what the nodes do with each forwarded job.
+	work     sync.Map
+	lastWork atomic.Uint64
+	// jobHook, if set, is called when a forwarded statement has reached its site.
 	jobHook atomic.Pointer[func()]
 	// runHook, if set, is called once, when the next autocommit statement begins to run.
 	runHook atomic.Pointer[func(context.Context)]

@@ -152,13 +152,15 @@ func readWrite(r *wire.Reader) replica.Write {
 	}
 }
 
-func writeBasis(w *wire.Writer, b *replica.Basis) {
+// WriteBasis encodes the metadata of a provisional statement.
+func WriteBasis(w *wire.Writer, b *replica.Basis) {
 	w.Int(b.Definitions)
 	w.Int(b.ShardsAt)
 	wire.WriteList(w, b.Storages, func(id schema.TableID) { w.Uint(uint64(id)) })
 }
 
-func readBasis(r *wire.Reader) *replica.Basis {
+// ReadBasis decodes the result of WriteBasis.
+func ReadBasis(r *wire.Reader) *replica.Basis {
 	return &replica.Basis{Definitions: r.Int(), ShardsAt: r.Int(), Storages: wire.ReadList(r, func() schema.TableID { return ReadTableID(r) })}
 }
 

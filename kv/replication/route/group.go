@@ -62,7 +62,7 @@ func (g *Group) Commit(ctx context.Context, r replica.CommitRequest) (ts schema.
 			w.Bool(r.Basis != nil)
 		}
 		if r.Basis != nil {
-			writeBasis(w, r.Basis)
+			WriteBasis(w, r.Basis)
 		}
 		writeWrite(w, &r.Write)
 	}, func(r *wire.Reader) { ts = ReadTimestamp(r) })

@@ -88,8 +88,6 @@ func (r *Router) NewOracle(o OracleOptions) *Oracle {
 		r.Handle(Reading(methodUpdateBooking), oracle.serveUpdateBooking),
 		r.Handle(Reading(methodBefore), oracle.serveBefore),
 		r.opts.Mux.Handle(methodWitnesses, oracle.serveWitnesses),
-		r.opts.Mux.Handle(methodCallWithStamp, oracle.serveCallWithStamp),
-		r.opts.Mux.Handle(methodCallWithWitness, oracle.serveCallWithWitness),
 	}
 	return oracle
 }

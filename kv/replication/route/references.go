@@ -106,7 +106,7 @@ func serveReferences(ctx context.Context, g *replica.Group, in *wire.Reader, out
 func serveCommitReferring(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 	r := replica.CommitRequest{References: readLocators(in)}
 	if in.Bool() {
-		r.Basis = readBasis(in)
+		r.Basis = ReadBasis(in)
 	}
 	return answerCommit(ctx, g, r, in, out)
 }

@@ -56,7 +56,7 @@ func serveCommit(ctx context.Context, g *replica.Group, in *wire.Reader, out *wi
 }
 
 func serveCommitOnBasis(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
-	return answerCommit(ctx, g, replica.CommitRequest{Basis: readBasis(in)}, in, out)
+	return answerCommit(ctx, g, replica.CommitRequest{Basis: ReadBasis(in)}, in, out)
 }
 
 // answerCommit completes a request with its writes, which come last in a message, and commits it.

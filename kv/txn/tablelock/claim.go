@@ -86,8 +86,8 @@ func (l *Manager) removeClaim(c *Claim) {
 	t.claims = slices.DeleteFunc(t.claims, func(x *Claim) bool { return x == c })
 	if !c.isGranted {
 		t.waiting[c.mode]--
-	} else if c.mode.AllowsChange() {
-		l.Changed.Record(c.storage)
+	} else {
+		l.noteRelease(c.storage, c.mode)
 	}
 	t.holders = slices.DeleteFunc(t.holders, func(h tableHolder) bool { return h.Holder == &c.holder })
 	l.wake(c.storage, t)

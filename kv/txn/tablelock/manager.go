@@ -32,6 +32,8 @@ type Manager struct {
 	// Changed records when a lock that AllowsChange was released, after which the table's definition
 	// may be different.
 	Changed EventClock
+	// Excluded records when any lock above RowExclusive was released.
+	Excluded EventClock
 
 	opts Options
 	// applied is the revision of the registry that claims reflects.
@@ -107,6 +109,15 @@ func (o *Holder) Storages(m Mode) (ids []schema.TableID) {
 // HasAny reports whether o holds a lock.
 func (o *Holder) HasAny() bool { return len(o.held) > 0 }
 
+// List returns the locks of o. The caller must not change or keep the result.
+func (o *Holder) List() []Held { return o.held }
+
+// Assume notes a lock up to RowExclusive that the transaction holds on another node. Claims wait for it there,
+// so it need not bind this node, which may even have granted one of them.
+func (o *Holder) Assume(id schema.TableID, m Mode, level uint32) {
+	o.held, o.strongest = append(o.held, Held{Storage: id, mode: m, Level: level, IsElsewhere: true}), max(o.strongest, m)
+}
+
 // SetClusterWide marks the lock that o has taken last as binding all nodes; see Held.
 func (o *Holder) SetClusterWide(claim uint64) {
 	last := &o.held[len(o.held)-1]
@@ -123,6 +134,8 @@ type Held struct {
 	// the lock was taken while this node was alone.
 	ClusterWide bool
 	Claim       uint64
+	// IsElsewhere is set by Holder.Assume.
+	IsElsewhere bool
 }
 
 // Mode returns the mode of the lock.
@@ -357,10 +370,11 @@ func (l *Manager) ReleaseIf(o *Holder, wanted func(h Held) bool) {
 		if !wanted(h) {
 			return false
 		}
-		t := l.m[h.Storage]
-		if h.mode.AllowsChange() {
-			l.Changed.Record(h.Storage)
+		if h.IsElsewhere {
+			return true
 		}
+		t := l.m[h.Storage]
+		l.noteRelease(h.Storage, h.mode)
 		i := slices.IndexFunc(t.holders, func(x tableHolder) bool { return x.Holder == o && x.mode == h.mode })
 		last := len(t.holders) - 1
 		t.holders[i] = t.holders[last]
@@ -369,6 +383,15 @@ func (l *Manager) ReleaseIf(o *Holder, wanted func(h Held) bool) {
 		l.wake(h.Storage, t)
 		return true
 	})
+}
+
+func (l *Manager) noteRelease(id schema.TableID, m Mode) {
+	if m.AllowsChange() {
+		l.Changed.Record(id)
+	}
+	if m > RowExclusive {
+		l.Excluded.Record(id)
+	}
 }
 
 // wake makes all waiters check a lock again; mu is held.

@@ -44,6 +44,15 @@ func (w *Writer) DropResult() {
 	w.c.out.buf = kept
 }
 
+// CutTag divides recorded replies before their command tag, if they have one.
+func CutTag(replies []byte) (result, rest []byte) {
+	at := 0
+	for at+5 <= len(replies) && replies[at] != 'C' {
+		at = min(len(replies), at+1+int(binary.BigEndian.Uint32(replies[at+1:])))
+	}
+	return replies[:at], replies[at:]
+}
+
 // Replay sends what a recording Writer has returned. The connection remembers a failure.
 func (w *Writer) Replay(replies []byte) { _ = w.Row(replies) }
 

@@ -68,9 +68,6 @@ func (e *Encoder) convertRow(dst []byte, at int) (_ []byte, err error) {
 	return dst, err
 }
 
-// IgnoreProgress keeps the settings' Progress from ending the rows. The limits on sizes still apply.
-func (e *Encoder) IgnoreProgress() { e.fields.ignoresProgress = true }
-
 // AppendRows appends the selected rows of b, numbered [from, to) among the
 // selected. A row of 1 GiB or more is refused with 54000, and the settings' Progress, asked before
 // the first and within long values, may end them; dst then ends with the row before.

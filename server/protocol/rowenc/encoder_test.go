@@ -195,13 +195,6 @@ func TestEnded(t *testing.T) {
 	out, err := e.AppendRows([]byte("before"), b, 0, 1)
 	require.ErrorIs(t, err, ended)
 	require.Equal(t, "before", string(out))
-
-	e, err = New([]types.Type{types.Of(types.Int4.Array())}, nil, s)
-	require.NoError(t, err)
-	e.IgnoreProgress()
-	out, err = e.AppendRows(nil, b, 0, 1)
-	require.NoError(t, err)
-	require.True(t, strings.HasSuffix(string(out), "{"+strings.Repeat("1,", 1<<16)+"1}"))
 }
 
 // A scaled numeric column prints as its bytes do, in both formats.

@@ -175,8 +175,6 @@ type Fields struct {
 	byteaEscape bool
 	settings    value.Settings // of datums
 	ended       error          // what settings.Progress has answered: a value is incomplete
-	// ignoresProgress says that the Progress of the caller's settings is not asked.
-	ignoresProgress bool
 }
 
 // NewFields returns the fields of these columns. formats has a code per column,
@@ -206,9 +204,7 @@ func (f *Fields) init(ts []types.Type, formats []int16, s *value.Settings) error
 				f.ended = value.ErrTextTooLong()
 				return f.ended
 			}
-			if !f.ignoresProgress {
-				f.ended = s.Progress(held)
-			}
+			f.ended = s.Progress(held)
 			// The size of a row is otherwise checked only after it has been written.
 			if f.ended == nil && held >= rowMax {
 				f.ended = sqlerr.New(sqlerr.ProgramLimitExceeded, "the text of a value is too large")

@@ -32,3 +32,31 @@ func (v *Variables) Import(r *wire.Reader) {
 func (v *Variables) HasLastingChanges(since Snapshot) bool {
 	return v.Values() != since.values && !maps.Equal(v.session, since.session)
 }
+
+// ExportLocal appends the values that end with the transaction.
+func (v *Variables) ExportLocal(w *wire.Writer) {
+	w.Len(len(v.local))
+	for name, text := range v.local {
+		w.String(name)
+		w.String(text)
+	}
+}
+
+// ImportLocal is Import for the result of ExportLocal.
+func (v *Variables) ImportLocal(r *wire.Reader) {
+	n := r.Len()
+	if n == 0 {
+		return
+	}
+	v.unshare()
+	for range n {
+		name := r.String()
+		v.local[name] = r.String()
+	}
+	v.recount()
+}
+
+// HasLocalChanges reports whether a value that ends with the transaction was set since a saved state.
+func (v *Variables) HasLocalChanges(since Snapshot) bool {
+	return v.Values() != since.values && !maps.Equal(v.local, since.local)
+}

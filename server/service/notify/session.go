@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -168,6 +169,26 @@ func (s *Session) RollbackTo(m Mark) {
 		}
 		s.changes, s.notifications, s.bytes = s.changes[:m.changes], s.notifications[:m.notifications], m.bytes
 	}
+}
+
+// Export appends the notifications of a transaction that another node will commit.
+func (s *Session) Export(w *wire.Writer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wire.WriteList(w, s.notifications, func(n Notification) {
+		w.String(n.Channel[len(s.client.ChannelPrefix):])
+		w.String(n.Payload)
+	})
+}
+
+// Import calls Notify for each notification that Export has written.
+func (s *Session) Import(r *wire.Reader) error {
+	for range r.Len() {
+		if err := s.Notify(r.String(), r.String()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Pending reports whether the transaction has anything for Commit to do.

@@ -3,11 +3,13 @@ package sequence
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // A provisional statement runs a second time for reasons that are none of its client's business, such as
-// another session's DDL. The second attempt gets the values of the first, so that no gap shows.
+// another session's DDL. The second attempt gets the values of the first, so that no gap shows. So does
+// a statement that a worker has left to its own session after all.
 
 // maxRecorded bounds the runs of values that an attempt remembers. Further ones may become a gap.
 const maxRecorded = 1024
@@ -51,7 +53,28 @@ func (s *Session) Rewind() {
 }
 
 // EndStatement forgets the recorded values. In a later statement they would be out of order.
-func (s *Session) EndStatement() { s.first = attempt{taken: s.first.taken[:0]} }
+func (s *Session) EndStatement() { s.first, s.handed = attempt{taken: s.first.taken[:0]}, attempt{} }
+
+// ForgetSpent keeps ExportSpent from passing on the values so far, because they may be those of a deposed manager.
+func (s *Session) ForgetSpent() { s.spent = s.spent[:0] }
+
+// ExportSpent appends the values that a worker has taken for a statement which does not count.
+func (s *Session) ExportSpent(w *wire.Writer) {
+	wire.WriteList(w, s.spent, func(t takenRun) {
+		w.Uint(uint64(t.sequence))
+		w.Int(t.values.first)
+		w.Int(t.values.step)
+		w.Int(t.values.count)
+		w.Uint(uint64(t.values.version))
+	})
+}
+
+// ImportSpent makes nextval return the values of ExportSpent first, until EndStatement. mayReuse is as for Record.
+func (s *Session) ImportSpent(r *wire.Reader, mayReuse func() bool) {
+	s.handed = attempt{mayReuse: mayReuse, taken: wire.ReadList(r, func() takenRun {
+		return takenRun{sequence: schema.ObjectID(r.Uint()), values: run{r.Int(), r.Int(), r.Int(), uint32(r.Uint())}}
+	})}
+}
 
 // record notes values that nextval is about to return.
 func (s *Session) record(id schema.ObjectID, values run) {

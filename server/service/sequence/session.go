@@ -36,6 +36,8 @@ type Session struct {
 	conn    Connection
 	// role, if not 0, is checked instead of the connection's current role.
 	role schema.ObjectID
+	// IsWorker is set for a session that runs the statements of others, and keeps nothing between them.
+	IsWorker bool
 	*sessionValues
 }
 
@@ -45,6 +47,10 @@ type sessionValues struct {
 	last    schema.ObjectID           // the sequence of lastval, or 0
 	cached  map[schema.ObjectID]*cache
 	first   attempt
+	// spent has the values that a worker's statement has got from the manager. handed has those that a worker has
+	// left to this session's statement.
+	spent  []takenRun
+	handed attempt
 }
 
 var _ op.Sequences = (*Session)(nil)
@@ -70,7 +76,7 @@ func (s *Session) As(role schema.ObjectID) *Session {
 }
 
 // Discard forgets currval, lastval and cached values, for DISCARD SEQUENCES.
-func (s *Session) Discard() { s.current, s.last, s.cached = nil, 0, nil }
+func (s *Session) Discard() { s.current, s.last, s.cached, s.spent = nil, 0, nil, s.spent[:0] }
 
 func (s *Session) lookup(id uint32) (*schema.Object, error) {
 	view := s.conn.View()
@@ -157,6 +163,9 @@ func (s *Session) take(ctx context.Context, o *schema.Object, n int64) (run, err
 	if values := s.first.reuse(o, n); values.count > 0 {
 		return values, nil
 	}
+	if values := s.handed.reuse(o, n); values.count > 0 {
+		return values, nil
+	}
 	if c := s.cached[o.ID]; c != nil {
 		if c.values.count > 0 && c.version == o.Version && c.epoch == o.Sequence.Epoch {
 			return c.values.take(n), nil
@@ -165,7 +174,7 @@ func (s *Session) take(ctx context.Context, o *schema.Object, n int64) (run, err
 	}
 	// CACHE saves calls at the price of gaps. The manager's own sessions have no call to save.
 	want := n
-	if !s.service.isLocal() {
+	if !s.service.isLocal() && !s.IsWorker {
 		want = max(n, o.Sequence.Cache)
 	}
 	a, err := s.call(ctx, request{op: opNext, object: o, count: want})
@@ -173,6 +182,9 @@ func (s *Session) take(ctx context.Context, o *schema.Object, n int64) (run, err
 		return run{}, err
 	}
 	values := a.values.take(n)
+	if s.IsWorker && len(s.spent) < maxRecorded {
+		s.spent = append(s.spent, takenRun{sequence: o.ID, values: values})
+	}
 	if a.values.count > 0 {
 		if s.cached == nil {
 			s.cached = map[schema.ObjectID]*cache{}

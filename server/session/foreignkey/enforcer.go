@@ -85,6 +85,12 @@ type Deferred struct {
 	modes map[bound.ForeignKey]bool
 }
 
+// HasModes reports whether the transaction has run SET CONSTRAINTS.
+func (f *Enforcer) HasModes() bool { return len(f.deferred.modes) > 0 }
+
+// IsDeferring reports whether the transaction has modes, or keys to check at its end.
+func (f *Enforcer) IsDeferring() bool { return f.HasModes() || len(f.deferred.later) > 0 }
+
 // Save returns the state for a savepoint.
 func (f *Enforcer) Save() Deferred { return f.deferred.clone() }
 

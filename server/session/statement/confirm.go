@@ -103,6 +103,7 @@ func (r *Runner) settle(err error, point *restartPoint) error {
 	}
 	r.notices, r.hasMetDeposed = r.notices[:0], true
 	r.Sequences.EndStatement() // so that no further attempt gets the values of a deposed manager again
+	r.Sequences.ForgetSpent()
 	if mayRepeat {
 		r.connection.Rewind(point.replies)
 		if r.tx.txn != nil {

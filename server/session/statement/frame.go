@@ -27,16 +27,14 @@ type frame struct {
 	// whose rows the snapshot does not show.
 	shown *catalog.View
 
-	// delivery is that of the sink, and isDelegated says that the plan has to run on its group's leader.
-	delivery    Delivery
-	isDelegated bool
+	// delivery is that of the sink.
+	delivery Delivery
 	// checksAtCommit says that the plan may leave its foreign keys to the commit.
 	checksAtCommit bool
 	// promised is what the sink has said about its rows since.
 	promised facts
-	// isFromClient is set while Run takes the snapshot of a client's statement, which has these params.
-	isFromClient bool
-	params       []vector.Datum
+	// params are set while Run takes the snapshot of a statement.
+	params []vector.Datum
 
 	// caller is the running plan if it may call functions that change tables. During such a call it
 	// is nil, and callerWrites has its Access.

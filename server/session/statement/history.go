@@ -2,12 +2,10 @@ package statement
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/planner/privilege"
 )
 
 // This file keeps statements from losing the history of time-partitioned tables and of their continuous aggregates.
@@ -17,11 +15,6 @@ func (r *Runner) bypass() txn.Bypass {
 	// A dump may have raw rows in frozen buckets, which count them already.
 	v := r.Vars.Values()
 	return txn.Bypass{Inserts: v.DiscardsLateRows || v.IsRestore, Deletes: v.ErasesHistory}
-}
-
-// bypassesGate reports whether a plan may write past a gate. Another node would not know that it may.
-func (r *Runner) bypassesGate(p *Plan) bool {
-	return r.bypass() != txn.Bypass{} && slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return len(r.View().RollupsOn(a.Relation)) > 0 })
 }
 
 // checkTruncate refuses a TRUNCATE that removes rows which DELETE could not.

@@ -7,8 +7,6 @@ type mode struct {
 	snapshot snapshotSource
 	locks    lockTiming
 	keys     txn.KeyTiming
-	// onLeader lets the leader of the statement's group run it, if that is another node.
-	onLeader bool
 	// isRetried is txn.Locking.CallerRetries.
 	isRetried bool
 }
@@ -24,8 +22,6 @@ const (
 	recentSnapshot
 	// provisionalSnapshot needs no timestamp, and is confirmed later; see Txn.BeginProvisional.
 	provisionalSnapshot
-	// snapshotWithLock is requested together with the lock of the only row; see Txn.StatementByKey.
-	snapshotWithLock
 )
 
 // lockTiming says when a statement locks the rows that it changes.
@@ -64,12 +60,8 @@ const (
 	needsTimestamp
 	// repeatable means that the cluster can run the plan provisionally, because a second run leaves no trace.
 	repeatable
-	// portable means that another node can run the plan for this session.
-	portable
 	// locksOneRow means that the plan is lock.Keyed.
 	locksOneRow
-	// mayLockAhead means that another node may be asked for that lock before the plan has passed its checks.
-	mayLockAhead
 )
 
 func (f facts) has(all facts) bool { return f&all == all }
@@ -94,9 +86,6 @@ func chooseMode(f facts) mode {
 		if f.has(locksOneRow | ownsSnapshot) {
 			m.locks = lockAsRead
 		}
-		if f.has(locksOneRow | mayLockAhead | runsToEnd) {
-			m.snapshot = snapshotWithLock
-		}
 		return m
 	}
 	m.locks = lockAtCommit
@@ -111,7 +100,7 @@ func chooseMode(f facts) mode {
 	switch {
 	case f.has(hasRead) || f.has(needsTimestamp):
 	case f.has(repeatable | runsToEnd):
-		m.snapshot, m.onLeader = provisionalSnapshot, f.has(portable)
+		m.snapshot = provisionalSnapshot
 	default:
 		m.snapshot = recentSnapshot
 	}
@@ -129,9 +118,9 @@ func (r *Runner) modeOf(p *Plan, known facts) mode {
 		hasRead.when(r.tx.txn != nil && r.tx.txn.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
 	// The other facts take a walk through the plan, so they are gathered only where they can matter.
 	if !f.has(alone) {
-		f |= r.keyLockFacts(p)
+		f |= locksOneRow.when(r.keyLockOf(p) != nil)
 	} else if !f.has(hasRead) {
-		f |= r.provisionalFacts(p)
+		f |= repeatable.when(r.isRepeatable(p))
 	}
 	return chooseMode(f)
 }

@@ -10,8 +10,8 @@ import (
 
 func TestChooseMode(t *testing.T) {
 	const autocommit, byKey = alone | retried | runsToEnd, locksOneRow | runsToEnd
-	first := func(s snapshotSource, onLeader bool) mode {
-		return mode{snapshot: s, locks: lockAtCommit, keys: txn.FirstKeysAtCommit, onLeader: onLeader, isRetried: true}
+	first := func(s snapshotSource) mode {
+		return mode{snapshot: s, locks: lockAtCommit, keys: txn.FirstKeysAtCommit, isRetried: true}
 	}
 	for _, c := range []struct {
 		name  string
@@ -19,22 +19,20 @@ func TestChooseMode(t *testing.T) {
 		want  mode
 	}{
 		{"in a block", runsToEnd | hasRead | ownsSnapshot, mode{locks: lockAsWritten}},
-		{"in a block, with a plan that could be delegated", runsToEnd | repeatable | portable, mode{}},
+		{"in a block, with a plan that could be provisional", runsToEnd | repeatable, mode{}},
 		{"in a block, by key", byKey | ownsSnapshot, mode{locks: lockAsRead}},
 		{"in a block, by key, at the caller's snapshot", byKey, mode{}},
-		{"in a block, by key, in a cluster", byKey | ownsSnapshot | mayLockAhead, mode{snapshot: snapshotWithLock, locks: lockAsRead}},
-		{"in a block, by key, fetched in portions", locksOneRow | mayLockAhead, mode{}},
+		{"in a block, by key, fetched in portions", locksOneRow, mode{}},
 		{"in a block, COPY", lastBatch, mode{}},
 		{"in a block, a write request", onlyInserts, mode{}},
 
-		{"autocommit", autocommit, first(recentSnapshot, false)},
-		{"autocommit, by key", autocommit | byKey | ownsSnapshot | mayLockAhead, first(recentSnapshot, false)},
-		{"autocommit, restarted", autocommit | repeatable | portable | hasRead, first(newSnapshot, false)},
-		{"autocommit, AS OF SYSTEM TIME", autocommit | needsTimestamp, first(newSnapshot, false)},
+		{"autocommit", autocommit, first(recentSnapshot)},
+		{"autocommit, by key", autocommit | byKey | ownsSnapshot, first(recentSnapshot)},
+		{"autocommit, restarted", autocommit | repeatable | hasRead, first(newSnapshot)},
+		{"autocommit, AS OF SYSTEM TIME", autocommit | needsTimestamp, first(newSnapshot)},
 		{"autocommit, after LockEagerly", retried | runsToEnd | hasRead, mode{isRetried: true}},
-		{"autocommit, in a cluster", autocommit | repeatable | portable, first(provisionalSnapshot, true)},
-		{"autocommit, in a cluster, without pushdown", autocommit | repeatable, first(provisionalSnapshot, false)},
-		{"autocommit, in a cluster, fetched in portions", alone | retried | repeatable | portable, first(recentSnapshot, false)},
+		{"autocommit, in a cluster", autocommit | repeatable, first(provisionalSnapshot)},
+		{"autocommit, in a cluster, fetched in portions", alone | retried | repeatable, first(recentSnapshot)},
 
 		{"COPY", alone | hasRead, mode{locks: lockAtCommit}},
 		{"COPY, in a cluster", alone | runsToEnd | repeatable, mode{snapshot: provisionalSnapshot, locks: lockAtCommit}},
@@ -47,14 +45,13 @@ func TestChooseMode(t *testing.T) {
 
 // Package txn relies on these rules, whatever the facts are.
 func TestModesAreSafe(t *testing.T) {
-	for f := range mayLockAhead << 1 {
+	for f := range locksOneRow << 1 {
 		m := chooseMode(f)
 		for rule, isBroken := range map[string]bool{
 			"the switch turns every shortcut off":              f.has(noShortcuts) && m != mode{},
 			"only a lone statement leaves locks to the commit": m.locks == lockAtCommit && !f.has(alone),
 			"keys are checked no later than they are locked":   m.keys != txn.KeysAtInsert && m.locks != lockAtCommit,
 			"an unchecked first batch can be retried":          m.keys == txn.FirstKeysAtCommit && !m.isRetried,
-			"only a provisional statement runs elsewhere":      m.onLeader && m.snapshot != provisionalSnapshot,
 			"a provisional statement shows no row early":       m.snapshot == provisionalSnapshot && !f.has(alone|runsToEnd),
 			"snapshots do not go back in time":                 f.has(hasRead) && (m.snapshot == recentSnapshot || m.snapshot == provisionalSnapshot),
 		} {

@@ -3,7 +3,6 @@ package statement
 import (
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/base/op"
-	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/executor/eval/compute"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/kv/txn"
@@ -36,9 +35,6 @@ type operators struct {
 // other statements use the transaction while they are open.
 func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (operators, error) {
 	p := e.Plan.Prepared
-	if r.tx.frame.isDelegated {
-		return operators{root: e.Plan.provisional.Operator(t, r.Engine.Version)}, nil
-	}
 	// Side effects must not happen for rows that the sink may never read.
 	mayEndEarly := !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
 	isPartial := p.Effect != expr.Pure && mayEndEarly
@@ -87,9 +83,6 @@ func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := r.Engine; r.Vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}
-		if r.Vars.Values().Shortcuts {
-			env.LockAtLeader = delegate.LocksAtLeader(t, e.Version)
-		}
 	}
 	return env
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/executor/delegate"
+	"github.com/dejaq/fasti/executor/footprint"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
@@ -41,6 +41,7 @@ type Statement struct {
 	LastPlan   *Plan           // of a statement that is planned, else nil
 	at         time.Time       // when it was prepared, zero for a part of a query string
 	IsSQL      bool            // by PREPARE
+	Body       string          // the part of a PREPARE after AS
 	literals   *value.Settings // settings of the first plan; see reading
 	call       *ddl.Call       // instead of AST: a function call that runs as a statement
 	inner      bool            // the server's own: it needs no privileges, and names everything in full
@@ -72,10 +73,10 @@ type Plan struct {
 	ran         bool  // once at least, to its end
 	isCharged   bool  // it is in the session's quota.Cache
 	// provisional is nil unless the plan may run provisionally. isAnalyzed says whether that is known yet.
-	provisional *delegate.Plan
+	provisional *footprint.Plan
 	isAnalyzed  bool
 	// keyLock is nil unless the plan locks one row by its key. knowsKeyLock says whether that is known yet.
-	keyLock      *keyLock
+	keyLock      *txn.KeyLock
 	knowsKeyLock bool
 	// targets is nil until lockTargets needs it.
 	targets []target

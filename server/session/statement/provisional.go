@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/base/op"
-	"github.com/dejaq/fasti/executor/delegate"
+	"github.com/dejaq/fasti/executor/footprint"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// In a cluster, an autocommit statement may begin without a timestamp, and may run on the leader of its
-// group; see Txn.BeginProvisional. Its client must learn nothing before the statement is confirmed, so
+// In a cluster, an autocommit statement may begin without a timestamp; see Txn.BeginProvisional.
+// Its client must learn nothing before the statement is confirmed, so
 // the sink has to allow that. If the confirmation fails, Retry runs the statement again like any other.
 
 // Delivery says what a sink does with the rows of an autocommit statement.
@@ -33,30 +33,23 @@ func (d Delivery) runsToEnd(p *Plan) bool {
 	return d == WholeDelivery || d == PartialDelivery && p.Fields == nil
 }
 
-// provisionalFacts returns which of repeatable and portable hold for a plan.
-func (r *Runner) provisionalFacts(p *Plan) facts {
-	if !r.Engine.DB.AllowsProvisional() {
-		return 0
+// footprint returns nil unless a plan is certain to be short, and needs nothing of its session.
+func (p *Plan) footprint() *footprint.Plan {
+	if !p.isAnalyzed && p.Plan != nil && !p.needsSession() {
+		p.provisional = footprint.Analyze(p.Plan)
 	}
-	if !p.isAnalyzed {
-		p.isAnalyzed = true
-		// A query that only locks rows sends them before its commit.
-		if p.Plan != nil && !p.needsSession() && (p.Writes || p.Locks == "") {
-			p.provisional = delegate.Analyze(p.Plan)
-		}
+	p.isAnalyzed = true
+	return p.provisional
+}
+
+// isRepeatable reports whether the cluster can run a plan provisionally.
+func (r *Runner) isRepeatable(p *Plan) bool {
+	// A query that only locks rows sends them before its commit.
+	if !r.Engine.DB.AllowsProvisional() || !p.Writes && p.Locks != "" {
+		return false
 	}
-	x, settings := p.provisional, r.Vars.Values()
-	if x == nil || x.UsesRandom && r.random.IsRepeatable() {
-		return 0
-	}
-	if x.Referring != nil && !r.mayCheckAtCommit(x.Referring) {
-		return 0
-	}
-	// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
-	mayFailLate := p.Writes && p.Fields != nil && settings.ClientEncoding != nil
-	// A site would take the keys of expired rows by this node's time, unchecked.
-	mayMisjudge := p.Writes && r.Engine.CheckClock(sessionClock{r}.Now()) != nil
-	return repeatable | portable.when(!mayMisjudge && x.MayDelegate() && settings.Pushdown && !r.bypassesGate(p) && !mayFailLate)
+	x := p.footprint()
+	return x != nil && (!x.UsesRandom || !r.random.IsRepeatable()) && (x.Referring == nil || r.mayCheckAtCommit(x.Referring))
 }
 
 // mayCheckAtCommit reports whether the running statement can leave the foreign keys of some tables to its commit.
@@ -70,7 +63,7 @@ func (p *Plan) needsSession() bool {
 }
 
 // prepareNextval lets a provisional statement call nextval, although it may have to run again.
-func (r *Runner) prepareNextval(q *op.Context, t *txn.Txn, x *delegate.Plan) error {
+func (r *Runner) prepareNextval(q *op.Context, t *txn.Txn, x *footprint.Plan) error {
 	if x == nil || !x.CallsNextval || !t.IsProvisional() {
 		return nil
 	}
@@ -82,10 +75,6 @@ func (r *Runner) prepareNextval(q *op.Context, t *txn.Txn, x *delegate.Plan) err
 	r.Sequences.Record(t.WatchTables())
 	return x.TakeAhead(q)
 }
-
-// IsDelegated reports whether the running statement runs on the leader of its group. That node commits
-// a write without waiting for this one, so a cancellation must not drop rows that have arrived.
-func (r *Runner) IsDelegated() bool { return r.tx.frame.isDelegated }
 
 // ConfirmFailure returns the error to report for an attempt that has failed with err.
 func (r *Runner) ConfirmFailure(ctx context.Context, err error) error {

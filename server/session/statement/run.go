@@ -100,7 +100,7 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 	if hasOwnEnd {
 		r.beginStatement()
 	}
-	r.tx.frame.delivery, r.tx.frame.isDelegated = to.Delivery, false
+	r.tx.frame.delivery = to.Delivery
 	if p, err = r.planRequest(ctx, req); err != nil {
 		return nil, err
 	}
@@ -149,8 +149,8 @@ func (r *Runner) planRequest(ctx context.Context, req Request) (*Plan, error) {
 			return r.planValidation(ctx, req.Statement)
 		}
 		f := &r.tx.frame
-		f.isFromClient, f.params = req.Origin == FromClient, req.Params
-		defer func() { f.isFromClient, f.params = false, nil }()
+		f.params = req.Params
+		defer func() { f.params = nil }()
 		return r.beginWithoutExpired(ctx, req.Statement)
 	}
 	p, err := r.ready(ctx, req.Statement)

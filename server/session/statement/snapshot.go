@@ -32,6 +32,12 @@ type xidState struct {
 // TransactionID is syscat.Session's. The ID is made from a timestamp of the oracle, so it is unique in the
 // cluster and above all IDs that were assigned before, whatever the nodes' clocks say.
 func (r *Runner) TransactionID(ctx context.Context) (id uint64, err error) {
+	if r.isWorker && r.visit.guest.IsLent() {
+		if r.tx.lentXID == 0 {
+			return 0, r.NeedOrigin() // only that node can list it until the transaction ends
+		}
+		return r.tx.lentXID, nil
+	}
 	r.xids.mu.Lock()
 	defer r.xids.mu.Unlock()
 	if r.xids.xid == nil {
@@ -74,7 +80,7 @@ func (r *Runner) AssignedTransactionID() uint64 {
 	r.xids.mu.Lock()
 	defer r.xids.mu.Unlock()
 	if r.xids.xid == nil {
-		return 0
+		return r.tx.lentXID
 	}
 	return r.xids.xid.ID()
 }

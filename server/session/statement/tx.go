@@ -50,6 +50,8 @@ type transaction struct {
 	names *txn.Advisory
 	// validated has the storages whose constraints it has validated without the lock for that change; see lockValidated.
 	validated []schema.TableID
+	// lentXID is the ID that the origin has assigned to a transaction that a worker has borrowed, or 0.
+	lentXID uint64
 	// usesSequence means that it has called nextval or setval.
 	usesSequence bool
 	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.
@@ -157,7 +159,7 @@ func (r *Runner) statementTime() time.Time {
 	if r.tx.status == Implicit && (r.tx.statements == 1 || r.several) {
 		return r.tx.start
 	}
-	return r.Engine.Clock()
+	return r.Engine.Clock().Add(r.clockOffset)
 }
 
 func (t *transaction) isReadOnly(r *Runner) bool {
@@ -251,18 +253,16 @@ func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 		return err
 	}
 	t, f := r.Txn(), &r.tx.frame
-	f.isDelegated, f.checksAtCommit = false, false
+	f.checksAtCommit = false
 	// The first two cases are those of a transaction without earlier statements, and so without cursors.
-	switch m := r.modeOf(p, 0); m.snapshot {
+	switch r.modeOf(p, 0).snapshot {
 	case recentSnapshot:
 		err = t.AutocommitStatement(ctx, p.definitions)
 	case provisionalSnapshot:
-		f.isDelegated, err = t.BeginProvisional(ctx, p.definitions, p.provisional.FootprintOf(f.params), m.onLeader)
+		err = t.BeginProvisional(ctx, p.definitions, p.provisional.FootprintOf(f.params))
 		// A violation makes the statement run twice, and only a provisional one keeps its values of nextval.
 		f.checksAtCommit = p.provisional.Referring != nil && (t.IsProvisional() || !p.provisional.CallsNextval) && r.isolation() == txn.ReadCommitted
 		r.tx.hasLateWrites = r.tx.hasLateWrites || f.checksAtCommit
-	case snapshotWithLock:
-		return r.nextStatementByKey(ctx, t, p)
 	case newSnapshot:
 		return r.nextStatement(ctx, t)
 	}
@@ -307,7 +307,7 @@ func (r *Runner) Commit(ctx context.Context) error {
 		err = r.lockValidated(ctx, nil)
 	}
 	if err == nil && r.isWorker {
-		err = r.prepareGuestCommit(ctx)
+		err = r.prepareReply(ctx)
 	}
 	if err == nil && r.tx.txn == nil {
 		err = r.Confirm() // otherwise the commit of the rows does that

@@ -49,8 +49,6 @@ type rowFetcher struct {
 	table   *schema.Table
 	columns []int
 	own     writebuf.Views
-	// known is the result of storedValue, or nil if that has to ask for it.
-	known []byte
 }
 
 func (st *Statement) newRowFetcher(ctx context.Context, tbl *schema.Table, columns []int) (*rowFetcher, error) {

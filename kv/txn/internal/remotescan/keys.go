@@ -44,9 +44,6 @@ func (st *Statement) scanKeys(ctx context.Context, p *scanPlan) (read.Scan, erro
 	}
 	// One row that cannot lie in a part comes from the leader's memory, without the table's descriptor.
 	single := len(locators) == 1 && !packed
-	if single && bytes.Equal(locators[0], st.KnownLocator) {
-		fetcher.known = st.KnownValue
-	}
 	if stubs || single {
 		values, err := fetcher.values(ctx, locators)
 		if err != nil {
@@ -113,9 +110,6 @@ func (f *rowFetcher) values(ctx context.Context, locators [][]byte) ([][]byte, e
 // storedValue is values for a list of one locator that the transaction has not written. A read by key
 // would spend longer on the maps of a Prober than on its row.
 func (f *rowFetcher) storedValue(ctx context.Context, list [][]byte) ([][]byte, error) {
-	if f.known != nil {
-		return [][]byte{f.known}, nil
-	}
 	group, _, _, err := mvcc.SplitLocator(list[0])
 	if err != nil {
 		return nil, err

@@ -44,16 +44,12 @@ type LockedRow struct {
 	// empty if the row has gone during the wait for its lock.
 	TS    schema.Timestamp
 	Value []byte
-	// IsRepeated says that the request was sent more than once. An earlier copy may then have taken the lock.
-	IsRepeated bool
 }
 
 // LockRow locks a row at its leader if it exists, and reads it. It needs no read timestamp.
 // The row may be locked even after an error.
 func (e *Env) LockRow(ctx context.Context, g *route.Group, l *RowLock) (row LockedRow, err error) {
-	copies := 0
 	err = g.Call(ctx, lockRowMethod, func(w *wire.Writer) {
-		copies++
 		g.WriteTarget(w)
 		w.Raw(l.Txn[:])
 		w.Int(l.Rev)
@@ -64,7 +60,7 @@ func (e *Env) LockRow(ctx context.Context, g *route.Group, l *RowLock) (row Lock
 		w.Uint(uint64(l.Level))
 		route.WriteLockPurpose(w, l.Purpose, l.DeadlockTimeout)
 	}, func(r *wire.Reader) {
-		row = LockedRow{Term: r.Uint(), TS: route.ReadTimestamp(r), Value: r.Bytes(), IsRepeated: copies > 1}
+		row = LockedRow{Term: r.Uint(), TS: route.ReadTimestamp(r), Value: r.Bytes()}
 	})
 	return row, txnerr.FromGroup(err)
 }

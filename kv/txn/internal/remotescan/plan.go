@@ -19,9 +19,6 @@ type Statement struct {
 	Env         *Env
 	Local       localscan.Snapshot
 	Coordinator Coordinator
-	// KnownValue is the committed version that the statement sees under KnownLocator, which may be nil. It is
-	// a whole row. A scan of only that key does not ask the leader.
-	KnownLocator, KnownValue []byte
 }
 
 // Coordinator is what remote reads need of the transaction.

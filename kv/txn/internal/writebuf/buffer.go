@@ -145,6 +145,9 @@ func (buf *Buffer) Wrote(ws *mvcc.WriteSet, before int) error {
 	if s.bytes += int64(n); s.Bytes() > s.env.MaxBytes && !s.IsUnlimited {
 		return s.env.TooLarge
 	}
+	if s.Refuse != nil && s.bytes > maxBorrowedBytes {
+		return s.Refuse()
+	}
 	return nil
 }
 
@@ -189,6 +192,9 @@ func (buf *Buffer) seal() error {
 // on their way.
 func (buf *Buffer) stage(end int) error {
 	if s := buf.set; buf.calls == nil && buf.first < end {
+		if s.Refuse != nil {
+			return s.Refuse()
+		}
 		buf.calls = make(chan struct{}, s.env.StageCalls)
 		s.ctxOnce.Do(func() { s.ctx, s.cancel = context.WithCancel(context.Background()) }) // buffers finish concurrently
 	}

@@ -45,6 +45,9 @@ type Set struct {
 	Buffers []*Buffer
 	// IsUnlimited exempts the transaction from Env.MaxBytes.
 	IsUnlimited bool
+	// Refuse is set while another node's transaction is on loan here. It returns the error for writes that
+	// could not go back with it, because they are too many or would have to be staged.
+	Refuse func() error
 
 	env   *Env
 	bytes int64

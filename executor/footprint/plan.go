@@ -1,43 +1,16 @@
-package delegate
+package footprint
 
 import (
-	"crypto/sha256"
 	"slices"
-	"time"
 
 	"github.com/dejaq/fasti/executor/base/shortcut"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 )
 
-const (
-	protocol       = 4
-	maxPlanBytes   = 64 << 10
-	maxResultBytes = 1 << 20
-	maxKeptResult  = 1 << 10
-	// After minOneRowRuns, the next run is predicted to be alike. A wrong prediction costs a second attempt.
-	minOneRowRuns = 16
-	// recentPause is for how long a plan stays on its coordinator after it has needed more than the last slices.
-	recentPause = time.Second
-	// declinedPause is the same after reasonNever. A plan can outlast the cause, such as a rolling upgrade.
-	declinedPause = time.Minute
-)
-
-// The reasons of a *txn.DeclinedError.
-const (
-	// reasonUnknownPlan asks for the job again, with its plan.
-	reasonUnknownPlan = iota + 1
-	// reasonNever says that the next run of the plan would be declined too.
-	reasonNever
-)
-
-type planHash = [sha256.Size]byte
-
-// Plan is a plan that may run provisionally, with what its coordinator has learned from earlier runs.
-// It belongs to one session at a time.
+// Plan is a plan that may run provisionally. It belongs to one session at a time.
 type Plan struct {
 	// Footprint holds for every run. FootprintOf may know more.
 	Footprint txn.Footprint
@@ -45,9 +18,7 @@ type Plan struct {
 	CallsNextval bool
 	// UsesRandom means that a run would disturb the numbers that follow setseed.
 	UsesRandom bool
-	// SendsSession means that a delegated run carries values of its session.
-	SendsSession bool
-	// Referring has the tables to which the plan may add references. Only its session can pass those on to the commit.
+	// Referring has the tables to which the plan may add references.
 	Referring []*schema.Table
 
 	node  physical.Node
@@ -55,26 +26,10 @@ type Plan struct {
 	// tables has the table of each node, and partitionValues is nil unless a run may stay in one partition.
 	tables          []*schema.Table
 	partitionValues *partitionValues
-	// staysHere is set if the plan must not be delegated.
-	staysHere bool
-	// staysUntil is the end of a recentPause or a declinedPause, or the zero value.
-	staysUntil time.Time
 	// recentScans counts the scans for which readsRecent holds.
 	recentScans int
 	// mayScan is set while add is in a branch that may read whole tables.
 	mayScan bool
-	// onlyLocks marks the part of a plan that a leaderLock sends.
-	onlyLocks bool
-	// hash is zero until the plan has been sent.
-	hash planHash
-	// wroteNothing is true if its last run did.
-	wroteNothing bool
-	// oneRowRuns counts the last runs that have each changed one row and returned none.
-	oneRowRuns int
-	// wasQuick is true if its last run was. A query then shares its messages with others.
-	wasQuick bool
-	// decoder is that of the last run, or nil. A new one would be the largest allocation of a read by key.
-	decoder *vector.BlockDecoder
 }
 
 // Analyze returns nil if a plan does not qualify.
@@ -88,11 +43,6 @@ func Analyze(n physical.Node) *Plan {
 		p.partitionValues = findPartitionValues(n, p.tables, p.Footprint.Written)
 	}
 	return p
-}
-
-// MayDelegate reports whether the plan can be sent to another node.
-func (p *Plan) MayDelegate() bool {
-	return !p.staysHere && (p.staysUntil.IsZero() || time.Now().After(p.staysUntil))
 }
 
 // add adds a node and its inputs to the footprint, and reports whether they qualify. isLimited says
@@ -109,10 +59,10 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 			defer func() { p.mayScan = false }()
 			return ok && p.add(n.Branches[1], isLimited)
 		}
-		ok = n.Traits().Has(physical.Delegable)
+		ok = n.Traits().Has(physical.SelfContained)
 	case *physical.Input:
 		// These are the rows of a COPY, which has too many references for a commit to check.
-		p.staysHere, ok = true, p.Referring == nil
+		ok = p.Referring == nil
 	case *physical.Aggregate:
 		ok = !slices.ContainsFunc(n.Aggs, func(a physical.Agg) bool { return !fragment.IsPortableCall(a.Func, a.Args, a.T) })
 	case *physical.ProjectSet:
@@ -148,7 +98,7 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	case *physical.Delete:
 		ok = p.writes(n, n.Table, n.Triggers)
 	default:
-		ok = n.Traits().Has(physical.Delegable)
+		ok = n.Traits().Has(physical.SelfContained)
 	}
 	return ok && !slices.ContainsFunc(n.Inputs(), func(in physical.Node) bool { return !p.add(in, isLimited) })
 }
@@ -173,7 +123,7 @@ func (p *Plan) writes(n physical.Node, t *schema.Table, triggers *physical.Trigg
 	p.Footprint.Add(t, true)
 	p.tables = append(p.tables, t)
 	if shortcut.References.AnyIn(t) && physical.MayAddReferences(n) { // a consumer's lease and its acknowledgement add none
-		p.Referring, p.staysHere = append(p.Referring, t), true
+		p.Referring = append(p.Referring, t)
 	}
 	return triggers == nil && shortcut.Provisional.Allows(t)
 }

@@ -1,19 +1,17 @@
-package delegate
+package footprint
 
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
-// This file decides what the expressions of a plan need of their session, and brings that to the site.
+// This file decides which expressions may be evaluated twice, and takes the values of sequences for them.
 
 const nextval function.ID = "fasti_nextval(oid)"
 
@@ -26,17 +24,14 @@ func (p *Plan) addExprs() bool {
 			id = call.Func
 		}
 		switch id {
-		case "gen_random_uuid()", "uuid_generate_v4()", "uuidv4()", function.CTID, function.SliceCTID:
-			// A fragment lacks these, but they need nothing of the session.
+		case "gen_random_uuid()", "uuid_generate_v1()", "uuid_generate_v1mc()", "uuid_generate_v4()", "uuidv4()", "uuidv7()", "uuidv7(interval)",
+			"clock_timestamp()", "current_user()", "current_role()", "user()", "session_user()", "pg_backend_pid()",
+			"current_setting(text)", "current_setting(text,bool)", "fasti_sequence(regclass,text)", function.CTID, function.SliceCTID:
+			// A fragment lacks these, but they leave no trace.
 		case "random()", "random(int4,int4)", "random(int8,int8)", "random(numeric,numeric)":
 			p.UsesRandom = true
-		case "clock_timestamp()", "uuidv7()", "uuidv7(interval)",
-			"current_user()", "current_role()", "user()", "session_user()", "pg_backend_pid()":
-			p.SendsSession = true
-		case "current_setting(text)", "current_setting(text,bool)", "uuid_generate_v1()", "uuid_generate_v1mc()", "fasti_sequence(regclass,text)":
-			p.staysHere = true
 		case "fasti_currval(oid)", "fasti_lastval()":
-			p.staysHere, readsSequences = true, true
+			readsSequences = true
 		case nextval:
 			nextvals++
 		default:
@@ -46,9 +41,9 @@ func (p *Plan) addExprs() bool {
 	if nextvals == 0 {
 		return ok
 	}
-	p.CallsNextval, p.SendsSession = true, true
+	p.CallsNextval = true
 	if p.ahead.find(p.node); p.ahead.calls != nextvals || readsSequences {
-		p.ahead, p.staysHere = certainCalls{}, true
+		p.ahead = certainCalls{}
 	}
 	return ok && len(p.Footprint.Written) > 0
 }
@@ -125,33 +120,11 @@ type takenValues struct {
 
 func (t *takenValues) Next(_ context.Context, _ uint32, n int, give func(i int, v int64)) error {
 	if n > len(t.values) {
-		return errors.New("delegate: the statement needs more values of its sequence than were taken")
+		return errors.New("footprint: the statement needs more values of its sequence than were taken")
 	}
 	for i, v := range t.values[:n] {
 		give(i, v)
 	}
 	t.values = t.values[n:]
 	return nil
-}
-
-// writeSession encodes the part of a session that a site may use. now is the time on this node.
-func writeSession(w *wire.Writer, s *op.Session, now time.Time) {
-	w.String(s.User)
-	w.String(s.SessionUser)
-	w.Int(int64(s.BackendPID))
-	w.Int(now.UnixNano())
-	var values []int64
-	if taken, ok := s.Sequences.(*takenValues); ok {
-		values = taken.values
-	}
-	wire.WriteList(w, values, w.Int)
-}
-
-// readSession decodes what writeSession has written. The session's clock continues from the coordinator's
-// time, so that a client never sees it run backwards, whatever the site's own clock says.
-func readSession(r *wire.Reader, now time.Time) op.Session {
-	return op.Session{
-		User: r.String(), SessionUser: r.String(), BackendPID: int32(r.Int()),
-		ClockOffset: time.Unix(0, r.Int()).Sub(now), Sequences: &takenValues{values: wire.ReadList(r, r.Int)},
-	}
 }

@@ -1,23 +1,16 @@
-package delegate
+package footprint
 
 import (
-	"crypto/sha256"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
-	"github.com/dejaq/fasti/executor/base/op"
-	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/value"
 )
 
 var bigint = types.Of(types.Int8)
@@ -45,9 +38,9 @@ func TestAnalyze(t *testing.T) {
 	require.Equal(t, []*schema.Table{t1}, insert.Footprint.Written)
 
 	copied := Analyze(&physical.Insert{Table: t2, Input: lookup(t1)})
-	require.True(t, copied.Footprint.Reads && copied.MayDelegate())
+	require.True(t, copied.Footprint.Reads)
 	require.ElementsMatch(t, []schema.TableID{1, 2}, copied.Footprint.Storages)
-	require.False(t, Analyze(&physical.Insert{Table: t1, Input: &physical.Input{}}).MayDelegate())
+	require.NotNil(t, Analyze(&physical.Insert{Table: t1, Input: &physical.Input{}}))
 
 	// Rows that refer to others may be leased and deleted, because that leaves no key to check.
 	referring := keyedTable(5)
@@ -55,10 +48,9 @@ func TestAnalyze(t *testing.T) {
 	locked := &physical.Lock{Input: lookup(referring), Rows: []physical.RowLock{{Table: referring}}}
 	require.NotNil(t, Analyze(&physical.Update{Table: referring, Input: locked, KeepsReferences: true}))
 	require.NotNil(t, Analyze(&physical.Delete{Table: referring, Input: lookup(referring)}))
-	// A new reference is checked by the commit, but only the session knows the referenced table.
+	// A new reference is checked by the commit.
 	for _, n := range []physical.Node{&physical.Update{Table: referring, Input: locked}, &physical.Insert{Table: referring, Input: lookup(t1)}} {
 		require.Equal(t, []*schema.Table{referring}, Analyze(n).Referring)
-		require.False(t, Analyze(n).MayDelegate())
 	}
 
 	// A consumer may claim all free rows of a table, but not wait for all of them.
@@ -109,7 +101,7 @@ func TestRecentRows(t *testing.T) {
 	require.Nil(t, Analyze(scan(false, physical.KeyGreater, physical.KeyLess)))
 }
 
-// Values of a sequence are taken ahead only if every run needs them all. Otherwise the plan stays with its session.
+// Values of a sequence are taken ahead only if every run needs them all.
 func TestValuesTakenAhead(t *testing.T) {
 	next := func(id int64) expr.Expr {
 		return expr.Call{Func: nextval, Args: []expr.Expr{expr.Const{Value: vector.IntDatum(id), T: types.Of(types.OID)}}, T: bigint}
@@ -131,108 +123,5 @@ func TestValuesTakenAhead(t *testing.T) {
 	} {
 		p := Analyze(&physical.Insert{Table: keyedTable(1), Input: c.rows})
 		require.Equal(t, c.values, p.ahead.values, name)
-		require.Equal(t, c.values > 0, p.MayDelegate(), name)
 	}
-}
-
-// A session survives its encoding, and keeps its own time at a site whose clock differs.
-func TestSessionEncoding(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		now, skew := time.Unix(1e9, 0), time.Duration(rapid.Int32().Draw(t, "skew"))
-		s := op.Session{
-			User: rapid.String().Draw(t, "user"), SessionUser: rapid.String().Draw(t, "login"), BackendPID: rapid.Int32().Draw(t, "pid"),
-			Sequences: &takenValues{values: rapid.SliceOfN(rapid.Int64(), 1, 9).Draw(t, "values")},
-		}
-		var w wire.Writer
-		writeSession(&w, &s, now)
-		s.ClockOffset = -skew
-		require.Equal(t, s, readSession(wire.NewReader(w.B), now.Add(skew)))
-	})
-}
-
-func encodeJob(version string, plan []byte, withPlan bool) []byte {
-	var w wire.Writer
-	hash := sha256.Sum256(plan)
-	w.Uint(protocol)
-	w.String(version)
-	w.Raw(hash[:])
-	if !withPlan {
-		plan = nil
-	}
-	w.Bytes(plan)
-	fragment.WriteOptions(&w, &op.Options{Values: value.Default()})
-	w.Int(0)
-	w.Bool(false)
-	return w.B
-}
-
-func newSite() *Site { return &Site{Resources: &fragment.Site{Version: "v", Zones: value.NewZones()}} }
-
-// A site asks for a plan that it does not know, and keeps a bounded number of them.
-func TestSiteKeepsPlans(t *testing.T) {
-	s, plan := newSite(), physical.Encode(lookup(keyedTable(1)))
-	_, err := s.Open(encodeJob("v", plan, false))
-	require.EqualValues(t, reasonUnknownPlan, reasonOf(err))
-	_, err = s.Open(encodeJob("another", plan, true))
-	require.EqualValues(t, reasonNever, reasonOf(err))
-	for _, withPlan := range []bool{true, false} {
-		j, err := s.Open(encodeJob("v", plan, withPlan))
-		require.NoError(t, err)
-		require.Equal(t, []schema.TableID{1}, j.Footprint().Storages)
-	}
-	for id := range schema.TableID(2 * fragment.MaxPlans) {
-		_, err := s.Open(encodeJob("v", physical.Encode(lookup(keyedTable(id+1))), true))
-		require.NoError(t, err)
-	}
-	require.Equal(t, fragment.MaxPlans, s.plans.Len())
-}
-
-func encodedResult() []byte {
-	rows := vector.NewBuilder(vector.Int64)
-	_ = rows.AppendDatums([]vector.Datum{vector.IntDatum(7)})
-	var w wire.Writer
-	w.Bool(true)
-	w.B = new(vector.BlockEncoder).Append(w.B, rows.Batch())
-	counts := new(op.RowCounts)
-	counts.AddRead(3)
-	counts.AddChanges(op.TableChanges{Table: 5, Updated: 1})
-	writeCounts(&w, 1, counts, true)
-	return w.B
-}
-
-// A result survives its encoding, and no part of it passes for a whole one.
-func TestResult(t *testing.T) {
-	encoded := encodedResult()
-	got, err := decodeResult(encoded)
-	require.NoError(t, err)
-	require.Len(t, got.blocks, 1)
-	require.Equal(t, result{got.blocks, 1, 3, []op.TableChanges{{Table: 5, Updated: 1}}, true}, got)
-	for n := range encoded {
-		_, err := decodeResult(encoded[:n])
-		require.Error(t, err, "%d bytes", n)
-	}
-}
-
-// FuzzMessages checks that neither side panics at a damaged message.
-func FuzzMessages(f *testing.F) {
-	f.Add(encodedResult())
-	f.Add(encodeJob("v", physical.Encode(lookup(keyedTable(1))), true))
-	f.Add(physical.Encode(&physical.Delete{Table: partitionedTable(1), Input: lookup(partitionedTable(1))}))
-	f.Fuzz(func(_ *testing.T, message []byte) {
-		// A damaged plan within a job would not get past its hash.
-		if n, err := physical.Decode(message); err == nil {
-			if p := Analyze(n); p != nil {
-				p.FootprintOf([]vector.Datum{vector.IntDatum(1)})
-			}
-		}
-		_, _ = decodeResult(message)
-		readSession(wire.NewReader(message), time.Time{})
-		_, _ = newSite().Open(message)
-	})
-}
-
-// Builds with the same release number can differ in their encoding of plans. Only a new protocol makes a site
-// decline such a plan, instead of failing the statement. So the two numbers must rise together.
-func TestProtocolFollowsPlanEncoding(t *testing.T) {
-	require.Equal(t, [2]int{4, 8}, [2]int{protocol, int(physical.Encode(&physical.Values{})[0])})
 }
