@@ -247,3 +247,22 @@ func TestCopiesLeaveTheArchiveAlone(t *testing.T) {
 	succeeds(t, restoreArgs(restored, place, "--archive", "--table", "cpu", "--as", "back")...)
 	require.Equal(t, "192|192", psql(t, restored, "SELECT count(*), count(DISTINCT n) FROM back"))
 }
+
+// TestArchiveOfExtremes lets DuckDB and a restore read neighbouring values whose differences overflow, between NULLs.
+func TestArchiveOfExtremes(t *testing.T) {
+	fastitest.Need(t, fastitest.Tool("duckdb"))
+	fastitest.Parallel(t)
+	dsn, place := startNode(t), t.TempDir()
+	psql(t, dsn, createCPU, "ALTER TABLE cpu ADD i2 int2, ADD i4 int4, ADD i8 int8, ADD f float4, ADD d date, ADD at timestamp, ADD s text",
+		`INSERT INTO cpu SELECT '2020-01-03'::timestamptz + n * interval '1 s', n, (ARRAY[-32768, 32767, NULL, 0])[k], (ARRAY[-2147483648, 2147483647, NULL, -1])[k],
+			(ARRAY[-9223372036854775808, 9223372036854775807, NULL, -1])[k], ('{-1.5,0.25,NULL,2.5}'::float4[])[k], ('{-infinity,infinity,NULL,1969-12-31}'::date[])[k],
+			('{-infinity,infinity,NULL,1969-12-31}'::timestamp[])[k], (ARRAY['é', 'b', NULL, 'long'])[k]
+			FROM generate_series(1000, 20999) n, LATERAL (SELECT n * n / 7 % 4 + 1 AS k) x`, "VACUUM cpu")
+	const query = `SELECT n, i2, i4, i8, f, d, "at", s FROM %s ORDER BY n`
+	want := psql(t, dsn, fmt.Sprintf(query, "cpu"))
+	folder := psql(t, dsn, archiveTo("cpu", place))
+	psql(t, dsn, dropBefore(11))
+	require.Equal(t, want, duckDB(t, fmt.Sprintf(query, "'"+folder+"/*.parquet'")))
+	succeeds(t, restoreArgs(dsn, place, "--table", "cpu", "--as", "back")...)
+	require.Equal(t, want, psql(t, dsn, fmt.Sprintf(query, "back")))
+}

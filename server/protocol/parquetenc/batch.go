@@ -2,7 +2,9 @@ package parquetenc
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/parquet-go/parquet-go"
@@ -92,34 +94,55 @@ func (w *Writer) WriteBatch(b *vector.Batch, ts []types.Type) (err error) {
 	return w.countValues(b.Len * len(b.Cols))
 }
 
+// valueFields mirrors the first fields of parquet.Value: the address of its bytes, and their length or its
+// number. The library's constructors copy a value twice and stall the processor, which would take half of
+// the time of WriteBatch. TestBatchesEqualRows fails if a new version of the library has other fields.
+type valueFields struct {
+	bytes *byte
+	bits  uint64
+}
+
+func fieldsOf(v *parquet.Value) *valueFields { return (*valueFields)(unsafe.Pointer(v)) }
+
 // convert fills values with the rows of column i that begin at from. A NULL gets any value.
 func (w *Writer) convert(values []parquet.Value, i int, v *vector.Vector, from int) error {
-	e, level := &w.batches, w.fields[i].level()
+	e, to := &w.batches, from+len(values)
+	fill := func(template parquet.Value) { vector.Fill(values, template.Level(0, w.fields[i].level(), i)) }
 	switch oid := w.fields[i].OID; {
 	case oid == pgtype.Int2OID || oid == pgtype.Int4OID:
-		for k, n := range v.I32[from : from+len(values)] {
-			values[k] = parquet.Int32Value(n).Level(0, level, i)
+		fill(parquet.Int32Value(0))
+		for k, n := range v.I32[from:to] {
+			fieldsOf(&values[k]).bits = uint64(n)
 		}
 	case oid == pgtype.Int8OID:
-		for k, n := range v.I64[from : from+len(values)] {
-			values[k] = parquet.Int64Value(n).Level(0, level, i)
+		fill(parquet.Int64Value(0))
+		for k, n := range v.I64[from:to] {
+			fieldsOf(&values[k]).bits = uint64(n)
+		}
+	case oid == pgtype.Float4OID:
+		fill(parquet.FloatValue(0))
+		for k, f := range v.F64[from:to] {
+			fieldsOf(&values[k]).bits = uint64(math.Float32bits(float32(f)))
 		}
 	case oid == pgtype.Float8OID:
-		for k, f := range v.F64[from : from+len(values)] {
-			values[k] = parquet.DoubleValue(f).Level(0, level, i)
+		fill(parquet.DoubleValue(0))
+		for k, f := range v.F64[from:to] {
+			fieldsOf(&values[k]).bits = math.Float64bits(f)
 		}
 	case oid == pgtype.TimestampOID || oid == pgtype.TimestamptzOID:
-		for k, n := range v.I64[from : from+len(values)] {
+		fill(parquet.Int64Value(0))
+		for k, n := range v.I64[from:to] {
 			micros, ok := unixMicros(n)
 			if !ok {
 				return errTooLate
 			}
-			values[k] = parquet.Int64Value(micros).Level(0, level, i)
+			fieldsOf(&values[k]).bits = uint64(micros)
 		}
 	case e.wire.IsString(i):
+		fill(parquet.ByteArrayValue(nil))
 		for k := range values {
 			text, _ := e.wire.Bytes(i, from+k)
-			values[k] = parquet.ByteArrayValue(text).Level(0, level, i)
+			*fieldsOf(&values[k]) = valueFields{unsafe.SliceData(text), uint64(len(text))}
 			w.groupBytes += len(text)
 		}
 	default:

@@ -9,7 +9,9 @@ import (
 	"math"
 
 	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/klauspost/compress/s2"
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
 )
 
 // The keys of a file's metadata.
@@ -43,6 +45,8 @@ type Field struct {
 	// ID is stored as Parquet's field ID, unless it is 0.
 	ID      int
 	NotNull bool
+	// AsDeltas stores integers and times as their differences. That is smaller and faster, but old readers lack it.
+	AsDeltas bool
 }
 
 // encoder converts the values of a column from the wire protocol.
@@ -65,6 +69,13 @@ type Writer struct {
 	batches                 batchEncoder
 }
 
+// fastSnappy compresses at the usual speed of Snappy. The library's codec searches longer for slightly smaller pages.
+type fastSnappy struct{ compress.Codec }
+
+func (fastSnappy) Encode(dst, src []byte) ([]byte, error) {
+	return s2.EncodeSnappy(dst[:cap(dst)], src), nil
+}
+
 // orderedGroup keeps the order of a query's columns, which parquet.Group would sort by name.
 type orderedGroup struct {
 	parquet.Group
@@ -83,6 +94,9 @@ func NewWriter(out io.Writer, fields []Field) (*Writer, error) {
 		}
 		e := encoderOf(f)
 		node := e.node
+		if kind := node.Type().Kind(); f.AsDeltas && (kind == parquet.Int32 || kind == parquet.Int64) {
+			node = parquet.Encoded(node, &parquet.DeltaBinaryPacked)
+		}
 		if !f.NotNull {
 			node = parquet.Optional(node)
 		}
@@ -96,7 +110,7 @@ func NewWriter(out io.Writer, fields []Field) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.out = parquet.NewGenericWriter[any](out, parquet.NewSchema("query", root), parquet.Compression(&parquet.Snappy), parquet.KeyValueMetadata(TypesKey, string(metadata)),
+	w.out = parquet.NewGenericWriter[any](out, parquet.NewSchema("query", root), parquet.Compression(fastSnappy{&parquet.Snappy}), parquet.KeyValueMetadata(TypesKey, string(metadata)),
 		// The plain encoding and pages of version 1 are what every reader knows.
 		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.DataPageVersion(1), parquet.PageBufferSize(64<<10))
 	return w, nil

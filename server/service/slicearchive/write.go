@@ -119,7 +119,7 @@ func (w *pieceWriter) describe(t *schema.Table, snapshot schema.Timestamp) {
 	for _, c := range t.Columns {
 		base := c.Type.Base()
 		w.types = append(w.types, base)
-		w.fields = append(w.fields, parquetenc.Field{Name: c.Name, OID: base.OID(), Type: base.String(), ID: int(c.ID), NotNull: c.NotNull})
+		w.fields = append(w.fields, parquetenc.Field{Name: c.Name, OID: base.OID(), Type: base.String(), ID: int(c.ID), NotNull: c.NotNull, AsDeltas: true})
 	}
 	d := shelf.Description{
 		Origin: fmt.Sprint(w.folder.Token, "-", t.ID), Snapshot: snapshot,
