@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -107,10 +108,20 @@ func (h *history) buckets(rows []reading) map[bucketKey]bucket {
 	return all
 }
 
-// expire moves the retention up to a day, and runs it until the older rows are gone.
-func (h *history) expire(day int) {
+// expire moves the retention up to a day, and runs it until the older rows are gone. Meanwhile each
+// of some nodes tries to drop the same rows.
+func (h *history) expire(day int, rivals []*fastitest.ClusterNode) {
 	// The limit lies at noon, so the time that the test takes moves it past no slice.
 	h.query(fmt.Sprintf("ALTER TABLE readings SET (retention = '%d seconds')", int(time.Now().Unix())-day*secondsPerDay-secondsPerDay/2))
+	var running sync.WaitGroup
+	defer running.Wait()
+	for i, node := range rivals {
+		conn, sql := node.Connect(h), "VACUUM readings"
+		if i == 0 {
+			sql = fmt.Sprintf("SELECT drop_chunks('readings', older_than => to_timestamp(%d))", (day-10)*secondsPerDay)
+		}
+		running.Go(func() { _, _ = conn.Exec(h.Context(), sql) }) // it may lose to the others
+	}
 	began := time.Now()
 	for h.query(fmt.Sprintf("SELECT fasti.run_work('retention'); SELECT count(*) FROM readings WHERE ts < to_timestamp(%d)", day*secondsPerDay)) != "\n0" {
 		require.Less(h, time.Since(began), fastitest.AwaitLimit, "the retention does not drop the old rows")
@@ -190,7 +201,7 @@ func TestThreeYears(t *testing.T) {
 	const daily = `MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS
 		SELECT time_bucket('1 day', ts) AS day, sensor, sum(value) AS total, count(*) AS n%s FROM readings %s GROUP BY 1, 2`
 	h.query(`CREATE TABLE readings (ts timestamptz, sensor int, value int, PRIMARY KEY (sensor, ts))
-		WITH (slice = '1 day', origin = '2000-01-01 00:00+00', partitions = 2, partition_by = 'sensor')`)
+		WITH (slice = '1 day', origin = '2000-01-01 00:00+00', merge_after = '1 day', partitions = 2, partition_by = 'sensor')`)
 	h.query("CREATE " + fmt.Sprintf(daily, "", ""))
 	h.query(`CREATE MATERIALIZED VIEW monthly WITH (timescaledb.continuous) AS
 		SELECT time_bucket('1 month', day) AS month, sum(total) AS total FROM daily GROUP BY 1`)
@@ -209,6 +220,7 @@ func TestThreeYears(t *testing.T) {
 			h.raw = append(h.raw, h.write("", 1, days[0]-1-h.random.IntN(retainedDays))...)
 			h.archived = append(h.archived, h.write("SET fasti.late_rows = 'discard'; ", 1+quarter, first+h.random.IntN(daysPerQuarter-retainedDays))...)
 		}
+		var rivals []*fastitest.ClusterNode
 		killed := make(chan int, 1)
 		switch quarter {
 		case 1:
@@ -231,13 +243,15 @@ func TestThreeYears(t *testing.T) {
 			s3.afterUpload.Store(new(func() {
 				h.query(fmt.Sprintf("INSERT INTO readings (ts, sensor, value) VALUES (to_timestamp(%d), 0, 99) ON CONFLICT DO NOTHING", late.at))
 			}))
+		case 6, 10, 11:
+			rivals = h.cluster.Nodes
 		case 7:
 			h.query("CREATE OR REPLACE " + fmt.Sprintf(daily, ", max(value) AS peak", "WHERE value >= 10"))
 			h.minValue = 10
 		case 8:
 			h.query("ALTER TABLE readings ALTER value TYPE bigint")
 		}
-		h.expire(today - retainedDays)
+		h.expire(today-retainedDays, rivals)
 		require.Nil(t, s3.afterUpload.Load())
 		require.LessOrEqual(t, s3.refusals.Load(), int64(0))
 		h.check(h.query)

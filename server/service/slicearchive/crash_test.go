@@ -134,6 +134,11 @@ func TestConfirmNeedsUnchangedSlices(t *testing.T) {
 	confirmed, err := e.service.Confirm(t.Context(), table, e.DB.Retention.List(table, math.MinInt64, math.MaxInt64))
 	require.NoError(t, err)
 	require.Equal(t, first, confirmed)
+
+	// The rest of a piece would be archived again later.
+	confirmed, err = e.service.Confirm(t.Context(), table, first[:1])
+	require.NoError(t, err)
+	require.Empty(t, confirmed)
 }
 
 // TestCopyOfClusterIsRefused sets a record back, as it is in a copy of the whole cluster after the original has gone on.
