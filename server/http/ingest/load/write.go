@@ -339,8 +339,8 @@ func (w *writer) upsertStatement(p *plan) string {
 			keep = w.insertStatement(p) + " ON CONFLICT DO NOTHING"
 		}
 	}
-	for _, c := range p.looseTags() {
-		sameTags = append(sameTags, fmt.Sprintf("stored.%[1]s IS NOT DISTINCT FROM excluded.%[1]s", quote(c.name)))
+	for _, name := range p.looseTags() {
+		sameTags = append(sameTags, fmt.Sprintf("stored.%[1]s IS NOT DISTINCT FROM excluded.%[1]s", quote(name)))
 	}
 	counted := func(statement string) string {
 		return "WITH inserted AS (" + statement + " RETURNING 1) SELECT pg_catalog.count(*) FROM inserted"
