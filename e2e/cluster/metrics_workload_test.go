@@ -132,6 +132,7 @@ func (w watched) checkQueues() {
 	w.await(lateness, 5*hour, 6*hour)
 	w.exec(w.first, "DELETE FROM q WHERE id = 1")
 	w.await(lateness, hour, 2*hour)
+	w.await(`fasti_queue_length{database="fasti",schema="public",table="q"}`, 3, 3)
 	w.exec(w.first, "DELETE FROM q WHERE id = 2")
 	w.await(lateness, 0, 0)
 

@@ -70,7 +70,7 @@ func runBatch(t *testing.T, oracle, shortcuts string, first, end uint64) {
 		fastitest.AwaitLeaders(t, cluster.DSN(), *nodeCount)
 	}
 	// PostgreSQL has no frozen buckets that would refuse a row.
-	settings := "&fasti.late_rows=discard&fasti.shortcuts=" + shortcuts
+	settings := "&fasti.late_rows=discard&fasti.erase_history=on&fasti.shortcuts=" + shortcuts
 	var nodes []string
 	for _, node := range cluster.Nodes {
 		nodes = append(nodes, node.DSN()+settings)

@@ -84,6 +84,35 @@ func TestUsualHypertables(t *testing.T) {
 	c.expect("SELECT device, id, peer, mood, code, v FROM typed ORDER BY 1", "7|"+id+"|10.0.0.1|calm|ab|2", "9|||||7")
 }
 
+// TestPointWithoutTag sends a point that lacks a tag of the stored row, which the key lacks too. It belongs to another
+// series, whereas a point that only lacks a field is merged.
+func TestPointWithoutTag(t *testing.T) {
+	c := start(t)
+	for name, columns := range map[string]string{
+		"texts": "core text", "defaults": "core text DEFAULT 'all'", "indexed": "core int", "hashed": "core float8, series_id bigint",
+	} {
+		c.exec("CREATE TABLE " + name + " (time timestamptz, host text, v float8, n int, " + columns + ", PRIMARY KEY (host, time))")
+		if name == "indexed" {
+			c.exec("CREATE INDEX ON indexed (core)")
+		}
+		c.post(204, "/write?precision=s", name+",host=a,core=1 v=1,n=1i 1\n"+name+",host=b v=1,n=1i 1")
+		c.post(204, "/write?precision=s", name+",host=a,core=1 v=2 1")
+		require.Contains(t, c.post(400, "/write?precision=s", name+",host=a v=3 1\n"+name+",host=b v=3 1"), "stored=1 dropped=1")
+		c.expect("SELECT host, v, n FROM "+name+" ORDER BY 1", "a|2|1", "b|3|1")
+	}
+}
+
+// TestFullTable sends points to a table beyond its quota. Only those are rejected.
+func TestFullTable(t *testing.T) {
+	c := start(t)
+	c.post(204, "/write", "cpu v=1")
+	c.exec("ALTER TABLE cpu SET (max_size = '1B')")
+	c.exec("ANALYZE") // publishes the size
+	answer := c.post(400, "/write", "cpu v=1\nmem v=1")
+	require.Contains(t, answer, "stored=1 dropped=1")
+	require.Contains(t, answer, "max_size")
+}
+
 // TestOldPoints sends points that neither the table nor a continuous aggregate would keep. Only those are rejected.
 func TestOldPoints(t *testing.T) {
 	c := start(t)

@@ -102,6 +102,57 @@ func TestDeleteKeepsHistory(t *testing.T) {
 		`+totals+` -- 742 742`)
 }
 
+// Without a refresh policy, a DELETE of all rows before some time is refused in any spelling. Corrections go through.
+func TestSweepKeepsHistory(t *testing.T) {
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	script(t, suite.Connect(t), telemetry)
+	for range suite.Nodes() {
+		script(t, suite.Connect(t), `DELETE FROM m WHERE ts < now() - interval '30 days' -- 23001
+			DELETE FROM m WHERE sensor = 1 AND '2024-01-25' >= ts::date -- 23001
+			DELETE FROM m WHERE now() - ts > interval '30 days' -- 23001
+			DELETE FROM m WHERE extract(epoch FROM ts) < 1800000000 -- 23001
+			BEGIN; DELETE FROM m WHERE extract(hour FROM ts) < 12; ROLLBACK
+			DELETE FROM m WHERE sensor = 1 AND ts < '2024-01-25' OR ts < '2024-01-02' OR ts IS NULL -- 23001
+			DELETE FROM m WHERE age(ts) > interval '30 days' LIMIT 1 -- 23001
+			DELETE FROM m WHERE ctid IN (SELECT ctid FROM m WHERE ts < '2024-01-25' LIMIT 10) -- 23001
+			WITH old AS (SELECT ts FROM m WHERE ts < '2024-01-25' LIMIT 10) DELETE FROM m WHERE ts IN (TABLE old) -- 23001
+			DELETE FROM m USING (VALUES (interval '1 day')) k (keep) WHERE ts < now() - keep -- 23001
+			DO $$ DECLARE cut timestamptz = now(); BEGIN DELETE FROM m WHERE ts < cut; END $$ -- 23001
+			DELETE FROM m WHERE ts < '2024-01-10'`)
+	}
+	script(t, suite.Connect(t), `SET TIME ZONE 'UTC'; DELETE FROM m WHERE ts >= '2024-01-22' AND ts < '2024-01-23'
+		DELETE FROM m WHERE ts > '2024-01-31 22:00'
+		DELETE FROM m a USING m b WHERE a.ts < b.ts AND a.v <> b.v
+		`+totals+` -- 719 719
+		BEGIN; SET LOCAL fasti.erase_history = on; DELETE FROM m WHERE ts < '2024-01-21 02:00'; COMMIT
+		SELECT add_continuous_aggregate_policy(r, NULL, NULL, interval '1 hour') FROM unnest(ARRAY['hourly', 'daily']::regclass[]) r
+		DELETE FROM m WHERE ts < '2024-01-21 04:00'
+		`+totals+` -- 715 715`)
+}
+
+// A frozen bucket may still have some raw rows. They refuse a change that it would miss, and take any other.
+func TestFrozenBucketRefusesUpdate(t *testing.T) {
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	for _, key := range []string{"", ", PRIMARY KEY (id, ts)"} {
+		script(t, suite.Connect(t), `SET TIME ZONE 'UTC'
+			CREATE TABLE m (ts timestamptz NOT NULL, id int, v int, note text`+key+`) WITH (tsdb.hypertable, slice = '1 day')
+			INSERT INTO m SELECT timestamptz '2024-01-01' + i * interval '1 hour', i, 1 FROM generate_series(0, 95) i
+			CREATE MATERIALIZED VIEW days WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts, interval '12 hours'), sum(v) FROM m GROUP BY 1
+			SELECT count(*) FROM drop_chunks('m', timestamptz '2024-01-02 12:00') -- 1
+			UPDATE m SET v = 2 WHERE id = 30 -- 23514
+			UPDATE m SET ts = ts + interval '1 day' WHERE id = 30 -- 23514
+			MERGE INTO m USING (SELECT) s ON id = 30 WHEN MATCHED THEN UPDATE SET ts = ts + interval '1 day' -- 23514
+			UPDATE m SET ts = ts - interval '6 hours' WHERE id = 40 -- 23514
+			UPDATE m SET note = 'seen', v = 1
+			UPDATE m SET v = 2 WHERE id = 40
+			SET fasti.late_rows = 'discard'; UPDATE m SET v = 2 WHERE id = 30
+			SELECT sum(sum) FROM days -- 97
+			DROP TABLE m CASCADE`)
+	}
+}
+
 // A dropped continuous aggregate returns with its frozen buckets, and with those whose source went meanwhile.
 func TestUndrop(t *testing.T) {
 	fastitest.Parallel(t)

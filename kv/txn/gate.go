@@ -2,10 +2,12 @@ package txn
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -13,7 +15,13 @@ import (
 // slices count.
 type Gate interface {
 	CheckInsert(ctx context.Context, us int64) error
-	CheckDelete(ctx context.Context, us int64) error
+	// CheckUpdate is asked about the former time of a row whose Watched columns change.
+	CheckUpdate(ctx context.Context, us int64) error
+	// Watched returns the IDs of the columns that may have to stay as they are in the rows of [from, to), apart from
+	// the time. It returns false if all may change.
+	Watched(from, to int64) ([]schema.ColumnID, bool)
+	// isSweep says that the statement removes rows for their age; see Txn.Swept.
+	CheckDelete(ctx context.Context, us int64, isSweep bool) error
 }
 
 // Gates returns the Gate of a sliced table, or nil if it has none. The caller has locked the table.
@@ -33,9 +41,16 @@ func (t *Txn) gateOf(ctx context.Context, tbl *schema.Table, isBypassed bool) (G
 	return nil, nil
 }
 
-// CheckGate asks the gate of a locked table about new rows. If they replace the rows old, it asks only
-// about those whose time changes. Insert and Update call it.
-func (t *Txn) CheckGate(ctx context.Context, tbl *schema.Table, b, old *vector.Batch) error {
+// CheckNewRows applies the quota and the gate of a locked table to new rows. Insert calls it.
+func (t *Txn) CheckNewRows(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
+	if err := t.checkQuota(tbl, b); err != nil {
+		return err
+	}
+	return t.checkTimes(ctx, tbl, b, nil)
+}
+
+// checkTimes asks the gate of a locked table about the rows of b, except those in the ascending list spared.
+func (t *Txn) checkTimes(ctx context.Context, tbl *schema.Table, b *vector.Batch, spared []uint16) error {
 	gate, err := t.gateOf(ctx, tbl, t.Bypass.Inserts)
 	if gate == nil {
 		return err
@@ -43,7 +58,7 @@ func (t *Txn) CheckGate(ctx context.Context, tbl *schema.Table, b, old *vector.B
 	places := layout.Of(tbl)
 	for _, row := range b.Rows().Selection() {
 		at := vector.At(b.Cols[tbl.Time], int(row))
-		if at.Null || old != nil && old.Cols[tbl.Time] != nil && vector.At(old.Cols[tbl.Time], int(row)) == at {
+		if _, isSpared := slices.BinarySearch(spared, row); at.Null || isSpared {
 			continue
 		}
 		if err := gate.CheckInsert(ctx, places.Micros(at.I)); err != nil {
@@ -53,14 +68,62 @@ func (t *Txn) CheckGate(ctx context.Context, tbl *schema.Table, b, old *vector.B
 	return nil
 }
 
+// checkReplaced asks the gate about the stored rows that Update is about to replace by b. It returns the rows
+// that the gate watches, but that keep all their watched values.
+func (t *Txn) checkReplaced(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b *vector.Batch) (same []uint16, _ error) {
+	gate, err := t.gateOf(ctx, tbl, t.Bypass.Inserts)
+	if gate == nil {
+		return nil, err
+	}
+	var watched []uint16
+	var ids []schema.ColumnID
+	for _, row := range b.Rows().Selection() {
+		_, shard, _, err := mvcc.SplitLocator(locators.Bytes(int(row)))
+		if err != nil || shard.Partition == schema.NullPartition {
+			continue // the write reports a bad locator
+		}
+		if list, ok := gate.Watched(shard.Start, tbl.ShardEnd(shard)); ok {
+			watched, ids = append(watched, row), list
+		}
+	}
+	if watched == nil {
+		return nil, nil
+	}
+	columns := slices.DeleteFunc(tbl.Ordinals(ids), func(i int) bool { return i < 0 || i == tbl.Time })
+	columns = append(columns, tbl.Time)
+	var kinds []vector.Kind
+	for _, i := range columns {
+		kinds = append(kinds, vector.KindOf(tbl.Columns[i].Type))
+	}
+	stored := vector.NewBuilder(kinds...)
+	if err := t.Fetch(ctx, tbl, columns, locators, vector.Rows{N: b.Len, Sel: watched}, stored); err != nil {
+		return nil, err
+	}
+	old, places := stored.Columns(), layout.Of(tbl)
+	for k, row := range watched {
+		isSame := true
+		for c, i := range columns {
+			isSame = isSame && vector.At(old[c], k) == vector.At(b.Cols[i], int(row))
+		}
+		if isSame {
+			same = append(same, row)
+		} else if err := gate.CheckUpdate(ctx, places.Micros(vector.At(old[len(old)-1], k).I)); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(same)
+	return same, nil
+}
+
 // checkDelete asks a gate about a row that Delete removes. If the row's time is unknown, the end of its
 // shard stands for it.
 func (w *table) checkDelete(ctx context.Context, gate Gate, r *located, row uint16) error {
 	if gate == nil || r.shard.Partition == schema.NullPartition {
 		return nil
 	}
+	isSweep := slices.Contains(w.t.Swept, w.tbl.ID)
 	if at := w.deletedTime(r.rowKey, row); at != replica.AllTimes {
-		return gate.CheckDelete(ctx, at.First)
+		return gate.CheckDelete(ctx, at.First, isSweep)
 	}
-	return gate.CheckDelete(ctx, w.tbl.ShardEnd(r.shard)-1)
+	return gate.CheckDelete(ctx, w.tbl.ShardEnd(r.shard)-1, isSweep)
 }

@@ -26,7 +26,7 @@ func (t *Txn) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) er
 	if err := t.insertBatch(ctx, tbl, b); err != nil {
 		return t.explainDuplicate(ctx, err)
 	}
-	if err := t.CheckGate(ctx, tbl, b, nil); err != nil {
+	if err := t.CheckNewRows(ctx, tbl, b); err != nil {
 		return t.fail(err)
 	}
 	return t.RecordInserts(tbl, b)

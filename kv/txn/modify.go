@@ -170,10 +170,14 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *wri
 // b is as for Insert, old has the rows as they are, as for Delete. Errors are those of
 // Insert.
 func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
+	same, err := t.checkReplaced(ctx, tbl, locators, b)
+	if err != nil {
+		return t.fail(err)
+	}
 	if err := t.updateBatch(ctx, tbl, locators, b, old); err != nil {
 		return t.explainDuplicate(ctx, err)
 	}
-	if err := t.CheckGate(ctx, tbl, b, old); err != nil {
+	if err := t.checkTimes(ctx, tbl, b, same); err != nil {
 		return t.fail(err)
 	}
 	return t.record(tbl, schema.OpUpdate, b.Rows(), b, old)

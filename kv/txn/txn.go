@@ -43,8 +43,15 @@ const (
 type Txn struct {
 	Locking
 	Bypass Bypass
-	db     *DB
-	id     replica.TxnID
+	// Swept lists the tables from which the running statement deletes rows for their age.
+	Swept []schema.TableID
+	// IsExempt, unless nil, reports whether the transaction may exceed the MaxSize of a table.
+	IsExempt func(*schema.Table) bool
+	// added has the bytes that it has inserted into each storage with a MaxSize, since it was last rolled back in part.
+	added map[schema.TableID]int64
+
+	db *DB
+	id replica.TxnID
 	// isolation is ReadCommitted or RepeatableRead. A serializable transaction has the latter, and
 	// also reads, which is nil otherwise. readsSince is its snapshot, even during Newest.
 	isolation  Isolation
@@ -677,6 +684,7 @@ func (t *Txn) RollbackTo(m Mark) error {
 		}
 	}
 	t.nesting.cut(m.changes)
+	clear(t.added)
 	t.unlock(m.level, m.lockLevel)
 	t.statementLocks.isRestarting, t.statementLocks.mustRetreat = false, false
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Level >= m.level })

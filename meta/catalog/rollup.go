@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"slices"
-	"sync/atomic"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -40,16 +39,7 @@ func (v *View) JoinedBy(o *schema.Object) (joined []*schema.Table) {
 // TrackedStorages returns a function that gives the storages of the tables that continuous aggregates
 // currently join, and of those that others lists. That function takes no lock, and its result must not be changed.
 func (c *Catalog) TrackedStorages(others func(*View) []*schema.Table) func() map[schema.TableID]bool {
-	type result struct {
-		identity *byte
-		storages map[schema.TableID]bool
-	}
-	var last atomic.Pointer[result]
-	return func() map[schema.TableID]bool {
-		v := c.View()
-		if r := last.Load(); r != nil && r.identity == v.identity {
-			return r.storages
-		}
+	return perView(c, func(v *View) map[schema.TableID]bool {
 		storages := map[schema.TableID]bool{}
 		for _, o := range v.Rollups() {
 			for _, t := range v.JoinedBy(o) {
@@ -59,7 +49,6 @@ func (c *Catalog) TrackedStorages(others func(*View) []*schema.Table) func() map
 		for _, t := range others(v) {
 			storages[t.Storage()] = true
 		}
-		last.Store(&result{v.identity, storages})
 		return storages
-	}
+	})
 }

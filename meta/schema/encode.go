@@ -129,6 +129,7 @@ func (t *Table) fields(c *codec, formers int) {
 	unsigned(c, 51, &t.Changed)
 	signed(c, 52, &t.History)
 	signed(c, 190, &t.MergeAfter)
+	signed(c, 195, &t.MaxSize)
 	repeated(c, 210, &t.Feed.Publications, (*Published).fields)
 	if unsigned(c, 211, &t.Feed.Identity) {
 		c.require(t.Feed.Identity <= ReplicaIndex)

@@ -236,7 +236,9 @@ type Table struct {
 	History int64
 	// MergeAfter is the option merge_after in µs, NeverMerge, or 0 for the default. MergeAge applies it.
 	MergeAfter int64
-	Feed       Feed
+	// MaxSize is the sum of the shards' bytes from which the table takes no new rows, or 0.
+	MaxSize int64
+	Feed    Feed
 	// Kept is set if the table only keeps the rows that DDL has taken from another; see kept.go.
 	Kept *Kept
 }

@@ -42,6 +42,8 @@ type Statement struct {
 	// WrittenRollups lists the continuous aggregates whose rows it changes. Routines is then set too, because
 	// the session runs statements of its own between the rows.
 	WrittenRollups []schema.ObjectID
+	// Swept lists the sources of continuous aggregates from which it deletes all rows before some time.
+	Swept []schema.TableID
 	// Procedure is set for a CALL of a user-defined procedure. Root computes its arguments.
 	Procedure *Procedure
 	// Locks is "SELECT FOR UPDATE" or so if the statement locks rows that it reads.

@@ -209,6 +209,12 @@ var allOptions = []tableOption{
 		clear: func(t *schema.Table, _ bool) { t.Archive = "" },
 		text:  func(t *schema.Table) (string, bool) { return t.Archive, t.Archive != "" },
 	},
+	{
+		name: "max_size", kind: plainOption, column: "int8", apply: (*binder).maxSize,
+		clear: func(t *schema.Table, _ bool) { t.MaxSize = 0 },
+		text:  func(t *schema.Table) (string, bool) { return schema.FormatSize(t.MaxSize), t.MaxSize > 0 },
+		show:  func(t *schema.Table) vector.Datum { return onlyIf(t.MaxSize > 0, vector.IntDatum(t.MaxSize)) },
+	},
 }
 
 // deadlineColumnOption describes an option that names a column. ordinal is negative if it is not set.

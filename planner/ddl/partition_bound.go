@@ -190,7 +190,7 @@ func checkPartitionRules(t *schema.Table) error {
 		return sqlerr.NotSupported("a row trigger with transition tables on a partition or a partitioned table")
 	case t.Partitioning == nil:
 		return nil
-	case t.Sliced() || t.History != 0 || len(t.PartitionBy)+len(optionsOfKinds(t, deadlineOption)) > 0:
+	case t.Sliced() || t.History != 0 || t.MaxSize != 0 || len(t.PartitionBy)+len(optionsOfKinds(t, deadlineOption)) > 0:
 		return errOptionsOfPartitioned()
 	case t.PartitionOf != nil && len(t.Referrers) > 0:
 		// An UPDATE of the root would report a row that moves within t as deleted from it.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -512,6 +513,17 @@ func (b *binder) mergeAfter(t *schema.Table, v *option) (err error) {
 	}
 	t.MergeAfter, err = b.duration(t, "merge_after", v)
 	return err
+}
+
+// maxSize binds the option max_size.
+func (b *binder) maxSize(t *schema.Table, v *option) error {
+	size, ok := schema.ParseSize(v.text)
+	if !ok {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"max_size\": %s", v.text).
+			WithHint("Write a number with one of the units B, kB, MB, GB, TB and PB.").At(v.pos)
+	}
+	t.MaxSize = size
+	return b.RequireLevel(cluster.LevelQuotas, "the option \"max_size\"")
 }
 
 // canExpire checks that rows of t can expire, and old slices be dropped, if its options ask for that.

@@ -20,3 +20,10 @@ func SeesShards(v *catalog.View, role schema.ObjectID, t *schema.Table) bool {
 	}
 	return read.allowed(v, role) && !RowSecurityApplies(v, role, t) || Inherits(v, role, schema.ReadAllStats)
 }
+
+// SeesColumn reports whether a role may select a column of a table in all its rows.
+func SeesColumn(v *catalog.View, role schema.ObjectID, t *schema.Table, ordinal int) bool {
+	read := &Access{Relation: schema.ObjectID(t.ID), Need: schema.Select}
+	read.Reads(t.Columns[ordinal].ID)
+	return read.allowed(v, role) && !RowSecurityApplies(v, role, t)
+}

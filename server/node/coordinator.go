@@ -294,6 +294,7 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Vitals:         &n.vitals,
 		Warnings:       n.healer.Warnings,
 		KeepStatistics: samples.Receive,
+		Backlog:        n.backlog,
 		Reload: func(ctx context.Context, request monitor.ReloadRequest) (err error) {
 			if request.Files {
 				err = n.Reload()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/service/due"
 	"github.com/dejaq/fasti/server/service/notify"
 )
@@ -30,4 +32,12 @@ func (n *Node) startDueTimers() {
 	hub.KeepListeners(timers.Announces)
 	stopWatching := hub.Watch(func(channel string, _ bool) { timers.ListenersChanged(channel) })
 	n.onClose(func(context.Context) error { stopWatching(); timers.Close(); return nil })
+}
+
+// backlog is monitor.Options.Backlog. A node that is only inspected has no timers, and so measures nothing.
+func (n *Node) backlog(ctx context.Context, g *replica.Group, table schema.TableID) (*due.Backlog, error) {
+	if n.dueTimers == nil {
+		return nil, nil
+	}
+	return n.dueTimers.Backlog(ctx, g, table)
 }

@@ -15,6 +15,7 @@ func (n *Node) startAgent() {
 	log := n.log.With(slog.String("component", "balancer"))
 	n.health.cluster.Store(n.cluster)
 	n.reporter = balancer.NewReporter(n.cluster, n.host, log)
+	n.reporter.Quotas = n.catalog.Quotas()
 	n.healer = n.newHealer()
 	if n.opts.inspect != nil {
 		return

@@ -90,7 +90,7 @@ var features = []feature{
 
 	// Every write passes through the code that obeys these, which is in executor/operator/write or below it.
 	{fields: "ID Version StorageID Since Former Columns Dropped Column.ID Column.NotNull Column.Missing Key Declared"},
-	{fields: "Time TimeUnit Origin Width MaxRows Partitions PartitionBy PartitionStripe StripesNarrow OrderBy OrderedKeys Replicas"},
+	{fields: "Time TimeUnit Origin Width MaxRows Partitions PartitionBy PartitionStripe StripesNarrow OrderBy OrderedKeys Replicas MaxSize"},
 	{fields: "Indexes Index.ID Index.Unique Index.NullsNotDistinct Index.Inverted"},
 	// Every statement checks its privileges before it chooses a shortcut.
 	{fields: "Owner ACL Column.ACL"},

@@ -24,6 +24,9 @@ const statesEvery = time.Second
 // Reporter publishes the status of the groups that a node leads in the metadata store. Other nodes
 // learn the leaders from it.
 type Reporter struct {
+	// Quotas returns the MaxSize of the storages that have one. It may be nil, and is set before Run.
+	Quotas func() map[schema.TableID]int64
+
 	cluster *cluster.Cluster
 	host    *replica.Host
 	log     *slog.Logger
@@ -37,8 +40,40 @@ type Reporter struct {
 type position struct {
 	term, applied uint64
 	replicas      []cluster.ReplicaStatus
-	// checked is when the replicas were last compared with the present ones.
+	// checked is when the replicas and the sizes were last compared with the present ones.
 	checked time.Time
+	// sizes has the bytes of the storages with a quota.
+	sizes map[schema.TableID]int64
+}
+
+// quotaSteps is into how many steps a quota is divided. A table that has grown or shrunk by a step in one group
+// is published without waiting for countsEvery, because all nodes admit its rows by the published size.
+const quotaSteps = 200
+
+// sizesIn returns the bytes that a group has of the storages with a quota.
+func sizesIn(g *replica.Group, quotas map[schema.TableID]int64) map[schema.TableID]int64 {
+	if len(quotas) == 0 {
+		return nil
+	}
+	sizes := map[schema.TableID]int64{}
+	for _, t := range g.OwnTables(0) {
+		if quotas[t.ID.Table] > 0 {
+			sizes[t.ID.Table] = t.Bytes
+		}
+	}
+	return sizes
+}
+
+// hasStepped reports whether a storage differs by a step of its quota between two results of sizesIn.
+func hasStepped(a, b, quotas map[schema.TableID]int64) bool {
+	for _, sizes := range []map[schema.TableID]int64{a, b} {
+		for id := range sizes {
+			if max(a[id]-b[id], b[id]-a[id]) > quotas[id]/quotaSteps {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // NewReporter returns the reporter of a node.
@@ -62,7 +97,7 @@ func (r *Reporter) Run(ctx context.Context) {
 // ReportAll reports every group that is led here and has changed since its last report.
 func (r *Reporter) ReportAll(ctx context.Context) error { return r.report(ctx, true) }
 
-// report reports the groups that are in a new term, or whose replicas have changed their states.
+// report reports the groups that are in a new term, whose replicas have changed their states, or that have used a step of a quota.
 // With counts it also reports those that have applied entries since their last report.
 func (r *Reporter) report(ctx context.Context, counts bool) (errs error) {
 	select {
@@ -71,16 +106,20 @@ func (r *Reporter) report(ctx context.Context, counts bool) (errs error) {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	var quotas map[schema.TableID]int64
+	if r.Quotas != nil {
+		quotas = r.Quotas()
+	}
 	for _, g := range r.host.Groups() {
 		last := r.reported[g.ID()]
-		statesDue := (len(last.replicas) > 1 || len(g.Voters()) > 1) && time.Since(last.checked) >= statesEvery
+		statesDue := (len(quotas) > 0 || len(last.replicas) > 1 || len(g.Voters()) > 1) && time.Since(last.checked) >= statesEvery
 		if term := g.Serving(); term == 0 || term == last.term && !counts && !statesDue {
 			continue
 		}
 		info := g.Info()
-		now := position{info.Term, info.Applied, replicaStates(&info, info.Term != last.term), time.Now()}
+		now := position{info.Term, info.Applied, replicaStates(&info, info.Term != last.term), time.Now(), sizesIn(g, quotas)}
 		isSame := slices.EqualFunc(now.replicas, last.replicas, func(a, b cluster.ReplicaStatus) bool { return a.Replica == b.Replica && a.State == b.State })
-		if !info.Leading || isSame && now.term == last.term && (!counts || now.applied == last.applied) {
+		if !info.Leading || isSame && now.term == last.term && !hasStepped(now.sizes, last.sizes, quotas) && (!counts || now.applied == last.applied) {
 			last.checked = now.checked
 			r.reported[g.ID()] = last
 			continue

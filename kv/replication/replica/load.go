@@ -81,6 +81,8 @@ type TableLoad struct {
 	// Version changes whenever one of the shards is added, written or removed. It compares only
 	// within one term of a leader.
 	Version uint64
+	// Unflushed estimates how many of the Bytes are only in memory and in the log.
+	Unflushed int64
 }
 
 // Tables describes a table, or all tables for 0, in order. Its cost does not grow with their shards.
@@ -89,8 +91,9 @@ func (g *Group) Tables(table schema.TableID) []TableLoad {
 	defer g.m.mu.Unlock()
 	tables := g.m.shards.selected(table)
 	loads := make([]TableLoad, len(tables))
+	_, ended := g.m.data.Flushes()
 	for i, t := range tables {
-		loads[i] = TableLoad{ShardLoad{t.pages[0].first, t.bytes, t.rows, t.writes}, t.count, t.version}
+		loads[i] = TableLoad{ShardLoad{t.pages[0].first, t.bytes, t.rows, t.writes}, t.count, t.version, t.growth.unflushed(ended)}
 	}
 	for _, v := range g.Moves() {
 		i, ok := findTable(tables, v.table())

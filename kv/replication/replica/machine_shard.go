@@ -348,10 +348,12 @@ func (m *machine) putShards() error {
 func (m *machine) publishShards() {
 	m.rows.Publish()
 	m.rowLog.publish(m.touched)
+	begun, _ := m.data.Flushes()
 	for _, s := range m.touched {
 		m.logged.publish(s)
 		s.publishChurn()
 		n := s.after()
+		s.page.table.growth.add(begun, n.bytes-s.bytes)
 		m.shards.update(s, &n)
 		s.addRows, s.addBytes, s.deleted, s.addTS, s.addOver, s.touched = 0, 0, 0, 0, 0, false
 	}

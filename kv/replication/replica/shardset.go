@@ -44,6 +44,36 @@ type tableShards struct {
 	// lastTS is at or above that of every shard.
 	lastTS  schema.Timestamp
 	version uint64
+	growth  growth
+}
+
+// growth has the bytes that a table has gained after the beginning of one flush of the store, and between that and the one before.
+type growth struct {
+	flush         uint64
+	after, before int64
+}
+
+// add notes bytes that were written when so many flushes had begun.
+func (g *growth) add(begun uint64, bytes int64) {
+	switch begun {
+	case g.flush:
+	case g.flush + 1:
+		*g = growth{flush: begun, before: g.after}
+	default:
+		*g = growth{flush: begun}
+	}
+	g.after += bytes
+}
+
+// unflushed returns the bytes that are in no file when so many flushes have ended.
+func (g *growth) unflushed(ended uint64) int64 {
+	switch {
+	case ended > g.flush:
+		return 0
+	case ended == g.flush:
+		return max(g.after, 0)
+	}
+	return max(g.after+g.before, 0)
 }
 
 // shardPage is some neighbouring shards of a table. It has either shards or folded.

@@ -65,6 +65,7 @@ func (s *Store) listener() *pebble.EventListener {
 	l.FlushBegin = func(pebble.FlushInfo) { s.flush.begin() }
 	l.FlushEnd = func(i pebble.FlushInfo) {
 		s.flush.isRunning.Store(false)
+		s.flush.ended.Add(1)
 		// A queued excision or ingestion reads existing files when it is flushed. Pebble retries it for
 		// ever and flushes nothing behind it, so this damage stops the whole store.
 		if d := Damage(i.Err); d != nil && !s.closed.Load() {

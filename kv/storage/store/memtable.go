@@ -26,9 +26,15 @@ const (
 type flushWatch struct {
 	isRunning atomic.Bool
 	written   atomic.Int64
+	// begun and ended count the flushes, which run one at a time.
+	begun, ended atomic.Uint64
 }
 
+// Flushes returns how many flushes have begun and ended. A write is in a file once more have ended than had begun before it.
+func (s *Store) Flushes() (begun, ended uint64) { return s.flush.begun.Load(), s.flush.ended.Load() }
+
 func (f *flushWatch) begin() {
+	f.begun.Add(1)
 	f.written.Store(0)
 	f.isRunning.Store(true)
 }

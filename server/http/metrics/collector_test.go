@@ -74,14 +74,15 @@ func TestQueuesAreBounded(t *testing.T) {
 	c.addQueues(func(context.Context) (list []due.Lateness, _ error) {
 		for i := range 3 * maxQueues {
 			table := &schema.Table{ID: schema.TableID(i), Namespace: "public", Name: fmt.Sprintf("q\"%d", i)}
-			list = append(list, due.Lateness{Database: "db", Table: table, Oldest: time.Duration(i) * time.Second})
+			list = append(list, due.Lateness{Database: "db", Table: table, Oldest: time.Duration(i) * time.Second, Rows: int64(1000 - i)})
 		}
 		return list, nil
 	}, NewCounters().dueDelay)
 	values := gather(t, c)
-	require.Len(t, values, maxQueues+2) // with the histogram and fasti_probe_failed
+	require.Len(t, values, 2*maxQueues+2) // with the histogram and fasti_probe_failed
 	require.InDelta(t, 299, values[`fasti_queue_lateness_seconds db public q"299`], 0)
 	require.Contains(t, values, `fasti_queue_lateness_seconds db public q"200`)
+	require.InDelta(t, 1000, values[`fasti_queue_length db public q"0`], 0)
 }
 
 // Queues of one name in two databases are two series, and a repeated series does not fail the scrape.

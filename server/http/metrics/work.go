@@ -54,6 +54,7 @@ func (c *Collector) addQueues(measure func(context.Context) ([]due.Lateness, err
 	c.addReader(func(s *samples) { *s = append(*s, delay) })
 
 	lateness := c.gauge("fasti_queue_lateness_seconds", "How long ago the earliest due row of a table fell due; 0 if no row is due.", "database", "schema", "table")
+	length := c.gauge("fasti_queue_length", "Rows of a table with a due_column in the groups that this node leads.", "database", "schema", "table")
 	c.addProbe("queues", func(ctx context.Context, s *samples) error {
 		list, err := measure(ctx)
 		// The latest tables are kept, so that the limit hides no problem. The order of the others is
@@ -63,6 +64,10 @@ func (c *Collector) addQueues(measure func(context.Context) ([]due.Lateness, err
 		})
 		for _, q := range list[:min(len(list), maxQueues)] {
 			s.add(lateness, q.Oldest.Seconds(), q.Database, q.Table.Namespace, q.Table.Name)
+		}
+		slices.SortStableFunc(list, func(a, b due.Lateness) int { return cmp.Compare(b.Rows, a.Rows) })
+		for _, q := range list[:min(len(list), maxQueues)] {
+			s.add(length, float64(q.Rows), q.Database, q.Table.Namespace, q.Table.Name)
 		}
 		return err
 	})

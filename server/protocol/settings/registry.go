@@ -59,7 +59,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"fasti.batch_rows", "4096", false, false, integer("fasti.batch_rows", 1, vector.MaxRows), "Sets the most rows that operators pass on at once; for tests."},
 		{"fasti.count_hidden_rows", "off", false, false, boolean("fasti.count_hidden_rows"), "Shows all counts of a plan under row security, if the session user is a superuser."},
 		{"fasti.default_gc_ttl", "0", false, false, period("fasti.default_gc_ttl"), "Sets the gc_ttl of new regular tables that have no due_column."},
-		{"fasti.erase_history", "off", false, false, boolean("fasti.erase_history"), "Lets DELETE and TRUNCATE erase buckets before the start_offset of a refresh policy."},
+		{"fasti.erase_history", "off", false, false, boolean("fasti.erase_history"), "Lets DELETE and TRUNCATE of old rows erase their buckets in continuous aggregates."},
 		{"fasti.keep_dropped", "1h", false, false, period("fasti.keep_dropped"), "Sets how long the rows of dropped and truncated tables are kept; 0 erases them at once."},
 		{"fasti.late_rows", "error", false, false, enum("fasti.late_rows", "error", "discard"), "Sets whether rows for frozen buckets of a continuous aggregate fail, or are left out of it."},
 		{"fasti.reuse_plans", "on", false, false, boolean("fasti.reuse_plans"), "Reuses the plan of a query that comes again, perhaps with other literals."},

@@ -14,6 +14,8 @@ type Lateness struct {
 	Table    *schema.Table
 	// Oldest is how long ago the earliest due row fell due, or 0 if no row is due.
 	Oldest time.Duration
+	// Rows counts all rows, whether they are due or not.
+	Rows int64
 }
 
 // Lateness measures the permanent tables with a due_column in the groups that this node leads,
@@ -30,13 +32,14 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 		}
 		late, measured := Lateness{Database: database.Name, Table: table}, false
 		for _, g := range groups {
-			if g.Serving() == 0 || len(g.OwnTables(index.storage)) == 0 {
+			own := g.OwnTables(index.storage)
+			if g.Serving() == 0 || len(own) == 0 {
 				continue
 			}
 			oldest, failure := (&reader{opts: &s.opts, index: index, group: g}).oldestDue(ctx)
 			switch {
 			case failure == nil:
-				late.Oldest, measured = max(late.Oldest, oldest), true
+				late.Oldest, late.Rows, measured = max(late.Oldest, oldest), late.Rows+own[0].Rows, true
 			case ctx.Err() != nil:
 				return list, failure
 			case !isRoutine(failure):

@@ -44,7 +44,8 @@ type Query struct {
 // Totals are the figures of a table, or of all tables. Replicas do not count.
 type Totals struct {
 	Rows int64
-	// Written is the size of the rows before compression. Disk estimates their size in files.
+	// Written is the size of the rows before compression. Disk estimates their size in files, and counts
+	// the rows that are in no file yet as written.
 	Written, Disk int64
 }
 
@@ -53,7 +54,7 @@ func (t Totals) plus(o Totals) Totals {
 }
 
 // Size returns the bytes to report. The estimate of the files is too high for a small table, which
-// shares blocks with others, and is 0 for a table that is only in memory.
+// shares blocks with others.
 func (t Totals) Size() int64 {
 	if t.Disk > 0 {
 		return min(t.Disk, t.Written)
@@ -171,26 +172,26 @@ func localUsage(ctx context.Context, g *replica.Group, q Query) (u Usage, err er
 		return u, err
 	}
 	u = newUsage()
+	var sum Totals
+	var unflushed int64
 	for _, t := range g.OwnTables(q.Storage) {
-		u.Tables[t.ID.Table] = Totals{Rows: t.Rows, Written: t.Bytes}
+		totals := Totals{Rows: t.Rows, Written: t.Bytes}
+		if q.Disk {
+			if totals.Disk, err = g.Size(t.ID.Table); err != nil {
+				return u, err
+			}
+			totals.Disk, unflushed = totals.Disk+t.Unflushed, unflushed+t.Unflushed
+		}
+		u.Tables[t.ID.Table], sum = totals, sum.plus(totals)
 	}
 	if q.Shards {
 		for _, s := range g.OwnShards(q.Storage) {
 			u.Shards[s.ID] = Shard{s.State, s.Rows, s.Bytes}
 		}
 	}
-	var sum Totals
-	for id, t := range u.Tables {
-		if q.Disk {
-			if t.Disk, err = g.Size(id); err != nil {
-				return u, err
-			}
-			u.Tables[id] = t
-		}
-		sum = sum.plus(t)
-	}
 	if q.Disk && q.Storage == 0 { // a block that tables share must count only once
 		sum.Disk, err = g.Size(0)
+		sum.Disk += unflushed
 	}
 	u.Tables[0] = sum
 	return u, err

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/service/due"
 	"github.com/dejaq/fasti/server/service/stats"
 	"github.com/dejaq/fasti/server/service/vitals"
 )
@@ -47,6 +48,8 @@ type Options struct {
 	Report func(context.Context) error
 	// KeepStatistics receives what another node has passed to ShareStatistics.
 	KeepStatistics func(encoded []byte) error
+	// Backlog measures a queue in a group that this node leads.
+	Backlog func(context.Context, *replica.Group, schema.TableID) (*due.Backlog, error)
 	// Warnings describes the faults and repairs of this node's replicas.
 	Warnings func() []string
 	// Reload makes this node read its configuration again.
@@ -100,6 +103,7 @@ func New(o Options) *Monitor {
 		o.Router.Handle(route.Reading(methodUsage), serveUsage),
 		o.Router.Handle(route.Reading(methodSlices), m.serveSlices),
 		o.Router.Handle(route.Reading(methodIndexes), m.serveShares),
+		o.Router.Handle(route.Reading(methodBacklogs), m.serveBacklogs),
 		o.Router.Handle(route.Reading(methodInfo), serveInfo))
 	return m
 }

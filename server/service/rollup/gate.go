@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,7 +18,7 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
-// This file refuses the writes to a source that would lose data unnoticed: a new row that a frozen bucket
+// This file refuses the writes to a source that would lose data unnoticed: a new or changed row that a frozen bucket
 // would not count, and a DELETE that would erase buckets which TimescaleDB keeps.
 
 // gate is the txn.Gate of a table that has continuous aggregates.
@@ -25,7 +26,9 @@ type gate struct {
 	service *Service
 	source  *schema.Table
 	rollups []schema.ObjectID
-	known   atomic.Pointer[limits]
+	// read has the columns of source that they read.
+	read  []schema.ColumnID
+	known atomic.Pointer[limits]
 }
 
 // limits is what a gate has read about its continuous aggregates.
@@ -42,7 +45,8 @@ type limit struct {
 	frozen spans
 	// retainedFrom is where the continuous aggregate's own retention begins. It wants no earlier rows.
 	retainedFrom int64
-	// startOffset is that of its refresh policy in µs, or 0.
+	// hasPolicy says that it has a refresh policy, and startOffset is that of the policy in µs, or 0.
+	hasPolicy   bool
 	startOffset int64
 }
 
@@ -61,7 +65,13 @@ func (s *Service) gateOf(t *schema.Table) *gate {
 			if all.of[source.ID] == nil {
 				all.of[source.ID] = &gate{service: s, source: source}
 			}
-			all.of[source.ID].rollups = append(all.of[source.ID].rollups, o.ID)
+			g := all.of[source.ID]
+			g.rollups = append(g.rollups, o.ID)
+			for _, d := range o.Depends {
+				if d.ID == schema.ObjectID(source.ID) && d.Column != 0 && !slices.Contains(g.read, d.Column) {
+					g.read = append(g.read, d.Column)
+				}
+			}
 		}
 		s.gates.Store(all)
 	}
@@ -97,7 +107,7 @@ func (g *gate) load(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			l := limit{view: r.view, retainedFrom: s.retainedFrom(r.rows), startOffset: policy.StartOffset(r.rows)}
+			l := limit{view: r.view, retainedFrom: s.retainedFrom(r.rows), hasPolicy: r.rows.Policy(schema.JobRefreshPolicy) != nil, startOffset: policy.StartOffset(r.rows)}
 			l.frozen = frozen.aligned(func(x span) span { return span{places.Micros(x.from), places.Micros(x.to)} })
 			known.list = append(known.list, l)
 		}
@@ -125,18 +135,40 @@ func (g *gate) ignoring(us int64) *schema.Object {
 	return nil
 }
 
+// ignoringNow is ignoring, but reads the state again before it names a continuous aggregate, because thawing changes no shard.
+func (g *gate) ignoringNow(ctx context.Context, us int64) (*schema.Object, error) {
+	if g.ignoring(us) == nil {
+		return nil, nil
+	}
+	if err := g.load(ctx); err != nil {
+		return nil, err
+	}
+	return g.ignoring(us), nil
+}
+
 // CheckInsert implements txn.Gate.
 func (g *gate) CheckInsert(ctx context.Context, us int64) error {
-	if g.ignoring(us) == nil {
-		return nil
-	}
-	if err := g.load(ctx); err != nil { // thawing changes no shard
-		return err
-	}
-	if o := g.ignoring(us); o != nil {
+	o, err := g.ignoringNow(ctx, us)
+	if o != nil {
 		return errLateRow(g.source.Name, o)
 	}
-	return nil
+	return err
+}
+
+// Watched implements txn.Gate.
+func (g *gate) Watched(from, to int64) ([]schema.ColumnID, bool) {
+	return g.read, slices.ContainsFunc(g.known.Load().list, func(l limit) bool { return l.frozen.overlaps(span{from, to - 1}) })
+}
+
+// CheckUpdate implements txn.Gate.
+func (g *gate) CheckUpdate(ctx context.Context, us int64) error {
+	o, err := g.ignoringNow(ctx, us)
+	if o == nil {
+		return err
+	}
+	return sqlerr.New(sqlerr.CheckViolation, "changed row of relation \"%s\" lies in a frozen bucket of continuous aggregate \"%s\"", g.source.Name, o.Name).
+		WithDetail("Other rows of that bucket have been dropped, so it could not follow the change.").
+		WithHint("To change only the row, run SET fasti.late_rows = 'discard'. UPDATE of the continuous aggregate changes the bucket.")
 }
 
 func errLateRow(source string, o *schema.Object) error {
@@ -168,29 +200,37 @@ func (s *Service) LateRows(ctx context.Context, t *schema.Table) (check func(us 
 	}, nil
 }
 
-// protectedUntil returns the time before which a DELETE must not change the buckets of l.
-func (g *gate) protectedUntil(l *limit) int64 {
-	if l.startOffset <= 0 {
-		return math.MinInt64
+// protectedUntil returns the time before which a DELETE must not change the buckets of l. Without a refresh policy,
+// nothing tells history from rows that may be corrected, so only a sweep of old rows is refused.
+func (g *gate) protectedUntil(l *limit, isSweep bool) int64 {
+	switch {
+	case l.startOffset > 0:
+		return addSaturating(instantOf(g.source, g.service.Clock().UnixMicro()), -l.startOffset)
+	case isSweep && !l.hasPolicy:
+		return math.MaxInt64
 	}
-	return addSaturating(instantOf(g.source, g.service.Clock().UnixMicro()), -l.startOffset)
+	return math.MinInt64
 }
 
 // CheckDelete implements txn.Gate.
-func (g *gate) CheckDelete(_ context.Context, us int64) error {
+func (g *gate) CheckDelete(_ context.Context, us int64, isSweep bool) error {
 	list := g.known.Load().list
 	for i := range list {
-		if l := &list[i]; us < g.protectedUntil(l) && us >= l.retainedFrom && !l.frozen.contains(us) {
-			return errErasesHistory(g.source, l.view)
+		if l := &list[i]; us < g.protectedUntil(l, isSweep) && us >= l.retainedFrom && !l.frozen.contains(us) {
+			return errErasesHistory(g.source, l)
 		}
 	}
 	return nil
 }
 
-func errErasesHistory(source *schema.Table, o *schema.Object) error {
+func errErasesHistory(source *schema.Table, l *limit) error {
 	const restrictViolation = "23001"
-	return sqlerr.New(restrictViolation, "deleting old rows of \"%s\" would erase history in continuous aggregate \"%s\"", source.Name, o.Name).
-		WithDetail("The rows are older than the start_offset of its refresh policy.").
+	detail := "The statement deletes all rows before some time."
+	if l.hasPolicy {
+		detail = "The rows are older than the start_offset of its refresh policy."
+	}
+	return sqlerr.New(restrictViolation, "deleting old rows of \"%s\" would erase history in continuous aggregate \"%s\"", source.Name, l.view.Name).
+		WithDetail("%s", detail).
 		WithHint("drop_chunks and retention remove rows and keep their buckets. To remove the rows from the buckets too, run SET fasti.erase_history = on.")
 }
 
@@ -202,7 +242,7 @@ func (s *Service) CheckTruncate(ctx context.Context, t *schema.Table) error {
 	}
 	t = g.source
 	for _, l := range g.known.Load().list {
-		until := g.protectedUntil(&l)
+		until := g.protectedUntil(&l, false)
 		if until <= l.retainedFrom {
 			continue
 		}
@@ -213,7 +253,7 @@ func (s *Service) CheckTruncate(ctx context.Context, t *schema.Table) error {
 			if err != nil {
 				return err
 			}
-			return c.executeOver(ctx, plan, protected, eachRow(func([]vector.Datum) error { return errErasesHistory(t, l.view) }))
+			return c.executeOver(ctx, plan, protected, eachRow(func([]vector.Datum) error { return errErasesHistory(t, &l) }))
 		}); err != nil {
 			return err
 		}

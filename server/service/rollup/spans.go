@@ -71,6 +71,12 @@ func (a spans) contains(t int64) bool {
 	return a[i].from <= t
 }
 
+// overlaps reports whether a has a time of s.
+func (a spans) overlaps(s span) bool {
+	i, _ := slices.BinarySearchFunc(a, s.from, func(x span, t int64) int { return cmp.Compare(x.to, t) })
+	return i < len(a) && !a[i].intersect(s).empty()
+}
+
 // intersect returns the times that are in both a and b.
 func (a spans) intersect(b spans) spans { return a.minus(a.minus(b)) }
 

@@ -212,7 +212,7 @@ func (w Writer) Confirm(ctx context.Context, id schema.ObjectID, claims Claims) 
 	return w.Service.atPresent(ctx, func(present *txn.Txn) error {
 		changes, err := present.ChangedSince(ctx, c.source, math.MinInt64, math.MaxInt64, w.Txn.ReadTS())
 		for _, x := range changes.Ranges {
-			if x.Newest > w.Txn.ReadTS() && len(times.intersect(spans{}.union(timesOf(c.source, x.Lo, x.Hi)))) > 0 {
+			if x.Newest > w.Txn.ReadTS() && times.overlaps(timesOf(c.source, x.Lo, x.Hi)) {
 				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").
 					WithDetail("The source of continuous aggregate \"%s\" has been written in a bucket that the transaction fills.", c.view.Name)
 			}

@@ -91,7 +91,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	}
 	t.addOwn(define(catalog.Fasti, "queries", "pid int4, user_name name, application_name text, query text, "+
 		"started timestamptz, duration interval, memory int8, memory_peak int8"), source{rows: (*Reader).queryRows, live: true})
-	for _, d := range slices.Concat(jobViews(), compressionViews(), rollupViews(), backupViews(), keptViews()) {
+	for _, d := range slices.Concat(jobViews(), compressionViews(), rollupViews(), backupViews(), keptViews(), queueViews()) {
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}
 	t.addStatementViews()

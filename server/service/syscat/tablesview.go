@@ -17,8 +17,8 @@ import (
 type tableFacts struct {
 	*schema.Table
 	shards int
-	// rows and bytes are NULL while a group of the table has no leader.
-	rows, bytes vector.Datum
+	// These are NULL while a group of the table has no leader.
+	rows, bytes, rawBytes vector.Datum
 }
 
 type tableColumn struct {
@@ -46,6 +46,7 @@ func tableColumns() []tableColumn {
 	for _, o := range ddl.OptionColumns() {
 		columns = append(columns, tableColumn{o.Name, o.Type, func(t tableFacts) vector.Datum { return o.Value(t.Table) }})
 	}
+	columns = append(columns, tableColumn{"raw_bytes", "int8", func(t tableFacts) vector.Datum { return t.rawBytes }})
 	released := strings.Fields(releasedTableColumns)
 	place := func(c tableColumn) int {
 		if i := slices.Index(released, c.name); i >= 0 {
@@ -80,7 +81,7 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 		shards := r.cluster.View().Shards(t.Storage(), minTime, maxTime, true)
 		totals := usage.Tables[t.Storage()]
 		isUnknown := slices.ContainsFunc(shards, func(s schema.Shard) bool { return slices.Contains(usage.Missing, s.Group) })
-		facts := tableFacts{t, len(shards), orNull(isUnknown, number(totals.Rows)), orNull(isUnknown, number(totals.Size()))}
+		facts := tableFacts{t, len(shards), orNull(isUnknown, number(totals.Rows)), orNull(isUnknown, number(totals.Size())), orNull(isUnknown, number(totals.Written))}
 		row := make([]vector.Datum, len(columns))
 		for i, c := range columns {
 			row[i] = c.value(facts)

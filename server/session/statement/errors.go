@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/service/notify"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -40,7 +41,12 @@ func (r *Runner) Translate(err error) error {
 	var past *read.PastError
 	var modified *txn.SelfModifiedError
 	var unverified *txn.UnverifiedError
+	var full *txn.QuotaError
 	switch {
+	case errors.As(err, &full):
+		e = sqlerr.New(sqlerr.ConfigurationLimitExceeded, "table \"%s\" has reached its max_size of %s", full.Table.Name, schema.FormatSize(full.Table.MaxSize)).
+			WithHint("Delete rows, or raise the limit with ALTER TABLE … SET (max_size = …).")
+		e.Schema, e.Table = full.Table.Namespace, full.Table.Name
 	case errors.As(err, &unverified):
 		e = sqlerr.New(sqlerr.CannotConnectNow, "table \"%s\" is read-only until the recovery has verified its unique keys", unverified.Table.Name).
 			WithHint("Try again later. If fasti node recover was interrupted, run it again.")

@@ -117,6 +117,7 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 		return err
 	}
 	r.noteWriter(p.Writes)
+	t.Swept = p.Swept
 	if p.Writes || p.Locks != "" {
 		r.Advisory.HoldUnlocksBack()
 	}

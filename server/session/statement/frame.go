@@ -72,14 +72,14 @@ func (r *Runner) Nested(run func() error) error {
 		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
 	}
 	t := r.Txn()
-	outer, expiry := r.suspendedFrame(), r.tx.expiry
+	outer, expiry, swept := r.suspendedFrame(), r.tx.expiry, t.Swept
 	outer.hasSnapshot, outer.shown = false, nil // the inner statements take later snapshots
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
 	keys, resumeAdvisory := r.foreign.Suspend(), r.Advisory.Nest()
 	r.triggers.Suspend()
 	r.tx.frame = frame{outer: &outer.frame, caller: outer.caller, unconfigured: outer.unconfigured, undoMemory: &outer.innerUndo}
 	defer func() {
-		r.tx.frame = outer.frame
+		r.tx.frame, t.Swept = outer.frame, swept
 		if *outer = (suspendedFrame{}); len(r.spareFrames) < maxSpareFrames {
 			r.spareFrames = append(r.spareFrames, outer)
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/privilege"
 )
 
 // This file keeps statements from losing the history of time-partitioned tables and of their continuous aggregates.
@@ -15,6 +16,13 @@ func (r *Runner) bypass() txn.Bypass {
 	// A dump may have raw rows in frozen buckets, which count them already.
 	v := r.Vars.Values()
 	return txn.Bypass{Inserts: v.DiscardsLateRows || v.IsRestore, Deletes: v.ErasesHistory}
+}
+
+// mayExceedQuota lets the owner of a table load a dump of it, which may have been taken while the table was full.
+// The owner could remove the quota anyway.
+func (r *Runner) mayExceedQuota(t *schema.Table) bool {
+	a, err := r.Authority()
+	return err == nil && (a.IsSuperuser || privilege.Owns(a.View, a.Current.ID, t.Owner))
 }
 
 // checkTruncate refuses a TRUNCATE that removes rows which DELETE could not.

@@ -68,7 +68,7 @@ func (l *Load) Insert(ctx context.Context, t *schema.Table, b *vector.Batch) err
 	if err := l.load.Insert(ctx, t, b); err != nil || !l.load.HasDraft() {
 		return err
 	}
-	return l.CheckGate(ctx, t, b, nil) // the transactions that fill a draft pass no gate
+	return l.CheckNewRows(ctx, t, b) // the transactions that fill a draft do not
 }
 
 // Expect implements write.Store.

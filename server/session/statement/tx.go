@@ -216,7 +216,9 @@ func (r *Runner) Txn() *txn.Txn {
 		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout, DeadlockTimeout: r.Vars.Values().DeadlockTimeout,
 		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys, Reliance: r.deferral.reliance,
 	}
-	r.tx.txn.Bypass = r.bypass()
+	if r.tx.txn.Bypass, r.tx.txn.IsExempt = r.bypass(), nil; r.Vars.Values().IsRestore {
+		r.tx.txn.IsExempt = r.mayExceedQuota
+	}
 	return r.tx.txn
 }
 

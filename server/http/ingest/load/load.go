@@ -251,6 +251,10 @@ func IsRowError(err error) bool {
 // isPermanent reports whether the same statement would fail again. An error that is not known to be
 // permanent counts as temporary, because the sender then keeps its points.
 func isPermanent(err error) bool {
+	// A table may stay full for long, and the sender's retries would hold up the points of its other tables.
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Code == sqlerr.ConfigurationLimitExceeded && e.Table != "" {
+		return true
+	}
 	return IsRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
 }
 

@@ -228,6 +228,7 @@ test("tables show their sizes, shards and due times, whatever their names", asyn
   await c.page.getByText(/^2024-01-02 00:00:00 to 2024-01-03 00:00:00 · node 1 .* 48 rows/).waitFor();
 
   await c.visit("Tables");
+  await c.card("Queues").getByRole("row", { name: "jobs 3 1970-01-01 00:00:00" }).waitFor();
   await c.visit("jobs");
   await expectTexts(c.stat("Due now").or(c.stat("Within 30 days")), ["2", "1"]);
 

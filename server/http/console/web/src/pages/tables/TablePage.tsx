@@ -10,6 +10,7 @@ import { Definition } from "./Definition";
 import { DueHistogram } from "./DueHistogram";
 import { Indexes } from "./Indexes";
 import { Partitions } from "./Partitions";
+import { QueueParts } from "./Queues";
 import { Shards } from "./Shards";
 import { type TableRow, tablesSql } from "./tableRows";
 
@@ -112,6 +113,10 @@ function TableDetails({ table }: { table: TableRow }) {
   );
 }
 
+function quota({ max_size, raw_bytes }: TableRow): [string, string][] {
+  return max_size === null ? [] : [["Quota", `${formatBytes(raw_bytes)} of ${formatBytes(max_size)}`]];
+}
+
 function StoredRows({ table }: { table: TableRow }) {
   return (
     <>
@@ -119,11 +124,13 @@ function StoredRows({ table }: { table: TableRow }) {
         items={[
           ["Rows", formatCount(table.rows)],
           ["Size", formatBytes(table.bytes)],
+          ...quota(table),
           ["Shards", formatCount(table.shards)],
           table.slice ? ["Slice", formatInterval(table.slice)] : ["Partitions", table.partitions],
         ]}
       />
       {table.due_column !== null && <DueHistogram table={table} column={table.due_column} unit={table.due_unit} />}
+      {table.due_by !== null && <QueueParts table={table} column={table.due_by} />}
       <Shards table={table} />
     </>
   );

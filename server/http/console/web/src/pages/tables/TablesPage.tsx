@@ -7,6 +7,7 @@ import { useRows } from "../../hooks/useRows";
 import { formatBytes, formatCount, formatInterval, largest, sum } from "../../lib/format";
 import { quoteTable, tableLabel } from "../../lib/sql";
 import { openInEditor } from "../query/editorRequests";
+import { Queues } from "./Queues";
 import { addUpPartitions, readableTablesSql, type TableRow } from "./tableRows";
 
 const exampleTable = "CREATE TABLE cpu (ts timestamptz NOT NULL, host text, usage float8);";
@@ -91,6 +92,7 @@ function TableList({ tables }: { tables: TableRow[] }) {
           <Empty icon="tables" title="No table matches" />
         )}
       </Card>
+      {tables.some((table) => table.due_column) && <Queues />}
     </>
   );
 }

@@ -9,6 +9,8 @@ export interface TableRow extends TableName {
   bounds: string | null;
   rows: string;
   bytes: string;
+  raw_bytes: string;
+  max_size: string | null;
   shards: string;
   time_column: string | null;
   slice: string | null;
@@ -25,7 +27,7 @@ export interface TableRow extends TableName {
 
 export const tablesSql = `
 SELECT table_schema AS schema, table_name AS name, rows, bytes, shards, time_column, slice, partitions, partition_by,
-       order_by, primary_key, retention, due_column, due_by, due_unit, ttl_column,
+       order_by, primary_key, retention, due_column, due_by, due_unit, ttl_column, raw_bytes, max_size,
        table_id::oid AS oid, relkind, inhparent AS parent, pg_get_expr(relpartbound, c.oid) AS bounds
 FROM fasti.tables LEFT JOIN pg_class c ON c.oid = table_id::oid LEFT JOIN pg_inherits ON inhrelid = c.oid`;
 

@@ -1,0 +1,123 @@
+package queues
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+const (
+	create = "CREATE TABLE messages (id bigserial PRIMARY KEY, version int DEFAULT 0, body text) WITH (max_size = '1MB')"
+	send   = "INSERT INTO messages (body) VALUES ('')"
+	// fill sends 1.2 MB in one batch, which is admitted as a whole.
+	fill = "INSERT INTO messages (body) SELECT string_agg(md5(random()::text), '') FROM generate_series(1, 100) i, generate_series(1, 375) j GROUP BY i"
+)
+
+// awaitSend waits until a message that is then rolled back gets an SQLSTATE.
+func awaitSend(t *testing.T, conn *pgx.Conn, code string) {
+	t.Helper()
+	for began := time.Now(); ; fastitest.PollPause(began) {
+		got := attempt(t, conn, "BEGIN; "+send)
+		if exec(t, conn, "ROLLBACK"); got == code {
+			return
+		}
+		require.Less(t, time.Since(began), 2*time.Minute, "the insert still gets %q", got)
+	}
+}
+
+// A full table refuses every kind of insert through every node, also after a crash. Other writes go on, and make room again.
+func TestQuota(t *testing.T) {
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--data", t.TempDir())
+	conn := suite.Connect(t)
+	exec(t, conn, create+"; CREATE TABLE others (id int)")
+	exec(t, conn, fill)
+	awaitSend(t, conn, "53400")
+	suite.Crash(t)
+	for range suite.Nodes() {
+		conn = suite.Connect(t)
+		awaitSend(t, conn, "53400")
+		for _, sql := range []string{
+			send, fill, "INSERT INTO messages VALUES (0) ON CONFLICT (id) DO UPDATE SET version = 1",
+			"MERGE INTO messages USING (SELECT) s ON false WHEN NOT MATCHED THEN INSERT VALUES (0)", "DO $$ BEGIN " + send + "; END $$",
+		} {
+			require.Equal(t, "53400", attempt(t, conn, sql), sql)
+		}
+		_, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader("a\n"), "COPY messages (body) FROM STDIN")
+		require.Equal(t, "53400", codeOf(err))
+		exec(t, conn, "INSERT INTO others VALUES (1)")
+		exec(t, conn, "INSERT INTO messages VALUES (1) ON CONFLICT (id) DO UPDATE SET version = 1")
+		exec(t, conn, "UPDATE messages SET version = version + 1 WHERE id IN (SELECT id FROM messages LIMIT 5 FOR UPDATE SKIP LOCKED)")
+	}
+	expect(t, conn, "SELECT rows, max_size, raw_bytes > max_size FROM fasti.tables WHERE table_name = 'messages'", "(100,1048576,t)")
+	exec(t, conn, "ALTER TABLE messages SET (max_size = '1.5 gb')")
+	exec(t, conn, send)
+	exec(t, conn, "ALTER TABLE messages SET (max_size = '1MB')")
+	exec(t, conn, "ALTER TABLE messages SET (partitions = 2)") // a rewrite is no insert
+	awaitSend(t, conn, "53400")
+	exec(t, conn, "DELETE FROM messages WHERE id <= 50")
+	awaitSend(t, conn, "")
+}
+
+// One statement or transaction cannot go far beyond the quota, although nobody else knows of its rows yet.
+func TestQuotaCountsOwnRows(t *testing.T) {
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	exec(t, conn, create)
+	require.Equal(t, "53400", attempt(t, conn, "INSERT INTO messages (body) SELECT md5(i::text) FROM generate_series(1, 1000000) i"))
+	require.Equal(t, "53400", attempt(t, conn, fill+"; "+send))
+	exec(t, conn, "BEGIN; SAVEPOINT a; "+fill+"; ROLLBACK TO a; "+send+"; COMMIT")
+	expect(t, conn, "SELECT count(*) FROM messages", "(1)")
+	for _, size := range []string{"10", "'-1MB'", "'1 meter'", "'99999PB'", "''"} {
+		require.Equal(t, "22023", attempt(t, conn, "ALTER TABLE messages SET (max_size = "+size+")"), size)
+	}
+	require.Equal(t, "0A000", attempt(t, conn, "CREATE TABLE parent (id int) PARTITION BY HASH (id) WITH (max_size = '1MB')"))
+	require.Equal(t, "0A000", attempt(t, fastitest.Start(t, "--in-memory", "--hold-level").Connect(t), create))
+}
+
+// A full table comes back whole and with its quota from a dump, a backup and undrop. The settings of a dump free only the owner.
+func TestQuotaInCopies(t *testing.T) {
+	fastitest.Need(t, "pg_dump", "psql")
+	fastitest.Parallel(t)
+	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
+	conn := server.Connect(t)
+	exec(t, conn, create+"; ALTER TABLE messages RESET (max_size); INSERT INTO messages (body) SELECT md5(i::text) FROM generate_series(1, 100000) i")
+	exec(t, conn, "ALTER TABLE messages SET (max_size = '1MB')")
+	restored, loaded := fastitest.Start(t, "--in-memory"), fastitest.Start(t, "--in-memory")
+	for _, args := range [][]string{{"backup", "--to", place, "--dsn", server.DSN()}, {"restore", "--from", place, "--dsn", restored.DSN()}} {
+		out, err := fastitest.Run(t, args...)
+		require.NoError(t, err, out)
+	}
+	dump, err := fastitest.Command(t, "pg_dump", server.DSN()).Output()
+	require.NoError(t, err)
+	load := fastitest.Command(t, "psql", "-X", "-v", "ON_ERROR_STOP=1", loaded.DSN())
+	load.Stdin = bytes.NewReader(dump)
+	out, err := load.CombinedOutput()
+	require.NoError(t, err, string(out))
+	exec(t, conn, "DROP TABLE messages")
+	exec(t, conn, "SELECT fasti.undrop('messages')")
+	for _, s := range []*fastitest.Server{server, restored, loaded} {
+		conn := s.Connect(t)
+		expect(t, conn, "SELECT count(*) FROM messages", "(100000)")
+		awaitSend(t, conn, "53400")
+	}
+	exec(t, conn, "CREATE ROLE tenant; GRANT INSERT ON messages TO tenant; SET ROLE tenant; SET check_function_bodies = off")
+	require.Equal(t, "53400", attempt(t, conn, "INSERT INTO messages VALUES (0)"))
+}
+
+// The size of a table includes the rows that have arrived since some of it was written to a file.
+func TestSizeCountsRowsInMemory(t *testing.T) {
+	fastitest.Parallel(t)
+	conn := fastitest.Start(t, "--data", t.TempDir()).Connect(t)
+	exec(t, conn, create+"; ALTER TABLE messages RESET (max_size); "+send)
+	exec(t, conn, "VACUUM FULL messages")
+	exec(t, conn, fill)
+	expect(t, conn, `SELECT raw_bytes = (SELECT sum(bytes) FROM fasti.shards), bytes > raw_bytes / 3, bytes = pg_total_relation_size('messages')
+		FROM fasti.tables`, "(t,t,t)")
+}
