@@ -91,6 +91,36 @@ func TestScheduleKeepsToItsPlace(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(place, "backups"))
 }
 
+// TestCopiedClusterKeepsOffThePlace moves the directory of one node, which changes nothing, and then those of all.
+func TestCopiedClusterKeepsOffThePlace(t *testing.T) {
+	fastitest.Parallel(t)
+	c := fastitest.StartCluster(t)
+	psql(t, c.DSN(), scheduleDaily(t.TempDir()))
+	const successes = "SELECT total_successes::text FROM fasti.backup_schedule"
+	fastitest.AwaitValue(t, c.DSN(), successes, "1")
+	restartOnCopies := func(nodes ...*fastitest.ClusterNode) {
+		for _, n := range nodes {
+			n.Stop(t)
+		}
+		for _, n := range nodes {
+			original := filepath.Join(t.TempDir(), "original")
+			require.NoError(t, os.Rename(n.Dir, original))
+			require.NoError(t, os.CopyFS(n.Dir, os.DirFS(original)))
+			n.Launch(t)
+		}
+		for _, n := range nodes {
+			require.NoError(t, n.AwaitReady())
+		}
+		c.Await(t)
+		psql(t, c.DSN(), "SELECT fasti.request_backup()")
+	}
+	restartOnCopies(c.Nodes[0])
+	fastitest.AwaitValue(t, c.DSN(), successes, "2")
+	restartOnCopies(c.Nodes...)
+	fastitest.AwaitValue(t, c.DSN(), "SELECT state FROM fasti.backup_schedule WHERE last_error LIKE '%copied%'", "failing")
+	fastitest.AwaitValue(t, c.DSN(), successes, "2")
+}
+
 // TestOverwriteBesideNewMetric restores over the tables of the Prometheus endpoint. The view of a
 // metric that the backup lacks must stay with its privileges, and read the restored tables.
 func TestOverwriteBesideNewMetric(t *testing.T) {

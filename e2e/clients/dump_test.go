@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -198,4 +199,32 @@ func TestDumpRollupOfAnotherOwner(t *testing.T) {
 		ALTER MATERIALIZED VIEW hourly OWNER TO analyst;`)
 	restore(t, second, "CREATE ROLE analyst;"+dump(t, first))
 	require.Equal(t, lines(dump(t, first)), lines(dump(t, second)))
+}
+
+// A restored dump loses no old rows to its retention or to created_after, and its jobs wait for the session that loads it.
+func TestDumpKeepsOldRows(t *testing.T) {
+	first, second := fastitest.Start(t, "--in-memory", "--hold-work", "all").DSN(), fastitest.Start(t, "--in-memory").DSN()
+	restore(t, first, `
+		CREATE TABLE old (ts timestamptz) WITH (retention = '1 day'); INSERT INTO old VALUES (now() - interval '3 days'), (now());
+		CREATE TABLE fresh (ts timestamptz) WITH (retention = '1 day', tsdb.hypertable, tsdb.partition_column = 'ts'); INSERT INTO fresh VALUES (now());
+		CREATE PROCEDURE work(int, jsonb) LANGUAGE sql AS 'SELECT 1'; SELECT add_job('work', '1 s');`)
+	script, err := pgx.Connect(t.Context(), second)
+	require.NoError(t, err)
+	text := dump(t, first)
+	restore(t, second, text)
+	query := func(sql string) string { return printed(t, "", "psql", "-XAtq", "-c", "VACUUM", "-c", sql, second) }
+	require.Equal(t, "fresh|f\nold|t\n", query("SELECT table_name, retention_paused FROM fasti.tables ORDER BY 1"))
+	require.Equal(t, "2|0\n", query("SELECT count(*), (SELECT count(*) FROM show_chunks('fresh', created_after => interval '1 hour')) FROM old"))
+
+	// This session stands for a script that is still loading its other tables.
+	query("SELECT delete_job(job_id) FROM timescaledb_information.jobs WHERE proc_name = 'work'")
+	_, err = script.Exec(t.Context(), "SET check_function_bodies = false")
+	require.NoError(t, err)
+	row := printed(t, "", "psql", "-XAtq", "-c", "COPY (TABLE pg_catalog.fasti_jobs) TO STDOUT", first)
+	_, err = script.PgConn().CopyFrom(t.Context(), strings.NewReader(row), "COPY pg_catalog.fasti_jobs FROM STDIN")
+	require.NoError(t, err)
+	const stats = " FROM timescaledb_information.job_stats JOIN timescaledb_information.jobs USING (job_id) WHERE proc_name = 'work'"
+	fastitest.AwaitValue(t, second, "SELECT (total_failures > 0 AND total_successes = 0)::text"+stats, "true")
+	require.NoError(t, script.Close(t.Context()))
+	fastitest.AwaitValue(t, second, "SELECT (total_successes > 0)::text"+stats, "true")
 }

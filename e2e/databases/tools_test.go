@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -81,4 +82,15 @@ func TestBackup(t *testing.T) {
 	require.Equal(t, "4", shop.run("SELECT sum FROM daily"))
 	fasti("restore", "--dsn", dsn(to, "postgres", "shop"), "--from", place, "--table", "t", "--as", "old")
 	require.Equal(t, "1 shop 2 shop", shop.run("INSERT INTO old (e) VALUES ('shop')", "TABLE old ORDER BY 1"))
+}
+
+// A role whose password was cleared is still locked after pg_dumpall.
+func TestDumpKeepsLockedRoles(t *testing.T) {
+	from, to := fastitest.Start(t, "--in-memory"), fastitest.Start(t, "--in-memory")
+	connect(t, from, "fasti", "fasti").run("CREATE USER ada", "CREATE USER bob PASSWORD NULL")
+	dump, _ := tool(t, from, "", "pg_dumpall", "--roles-only")
+	tool(t, to, dump, "psql", "-X", "fasti")
+	connect(t, to, "ada", "fasti").run("SELECT 1")
+	_, err := pgconn.Connect(t.Context(), to.DSN()+"&user=bob")
+	require.ErrorContains(t, err, "28P01")
 }

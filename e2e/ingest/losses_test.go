@@ -110,9 +110,10 @@ func TestDerivedInstance(t *testing.T) {
 	for _, attributes := range []string{
 		attribute("host.name", "a"), attribute("host.name", "b"),
 		attribute("host.name", "a") + "," + attribute("k8s.pod.name", "p") + "," + attribute("k8s.namespace.name", "n"),
+		attribute("host.name", "a") + `,{"key":"process.pid","value":{"intValue":"7"}}`,
 		attribute("host.name", "a") + "," + attribute("service.instance.id", "own"),
 	} {
 		c.otlp(`"attributes":[`+attributes+`]`, `{"name":"g","gauge":{"dataPoints":[{"asInt":"1"}]}}`)
 	}
-	c.expect("SELECT labels ->> 'instance' FROM prometheus.series WHERE labels ->> '__name__' = 'g' ORDER BY 1", "a", "b", "own", "p/n")
+	c.expect("SELECT labels ->> 'instance' FROM prometheus.series WHERE labels ->> '__name__' = 'g' ORDER BY 1", "a", "a/7", "b", "own", "p/n")
 }

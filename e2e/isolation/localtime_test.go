@@ -27,13 +27,18 @@ func TestWarnsOfLocalDeadlines(t *testing.T) {
 	for _, step := range [][2]string{
 		{"CREATE TABLE t (id int PRIMARY KEY, a timestamp, b timestamptz) WITH (due_column = 'a', ttl_column = 'b')", "due_column"},
 		{"ALTER TABLE t RENAME a TO c; ALTER TABLE t ADD d int", ""},
-		{"ALTER TABLE t ALTER b TYPE timestamp", "ttl_column"},
-		{"ALTER TABLE t SET (ttl_column = 'c')", "ttl_column"},
-		{"SET TIME ZONE 'America/New_York'; ALTER TABLE t SET (ttl_column = 'b', ttl_zone = 'UTC')", ""},
+		{"ALTER TABLE t ADD e timestamp, ADD f timestamptz; ALTER TABLE t SET (ttl_column = 'f')", ""},
+		{"ALTER TABLE t ALTER b TYPE timestamp", ""},
 	} {
 		warned = nil
 		require.NoError(t, conn.Exec(t.Context(), step[0]).Close())
 		require.Equal(t, step[1], strings.Join(warned, " "), step[0])
 	}
-	require.ErrorContains(t, conn.Exec(t.Context(), "ALTER TABLE t SET (ttl_column = 'c')").Close(), "22023")
+	for _, sql := range []string{
+		"ALTER TABLE t SET (ttl_column = 'c')", "ALTER TABLE t ALTER f TYPE timestamp", "CREATE TABLE u (a timestamp) WITH (ttl_column = 'a')",
+		"SET TIME ZONE 'America/New_York'; ALTER TABLE t SET (due_column = 'e')",
+	} {
+		require.ErrorContains(t, conn.Exec(t.Context(), sql).Close(), "22023", sql)
+	}
+	require.NoError(t, conn.Exec(t.Context(), "SET TIME ZONE 'America/New_York'; ALTER TABLE t SET (ttl_column = 'b', ttl_zone = 'UTC')").Close())
 }

@@ -208,8 +208,8 @@ func recheckDeadlines(t *schema.Table) error {
 }
 
 // checkLocalDeadlines checks the options of t that have come to name a timestamp without time zone, which is read
-// as UTC. old is nil for a new table. Unless the statement confirms that zone, it is refused in a session of
-// another zone. In UTC it gets a warning, because the zones of the writers may differ.
+// as UTC. old is nil for a new table. Unless the statement confirms that zone, it is refused, because the
+// zones of the writers may differ from the session's. A due_column loses no rows, and gets a warning in UTC instead.
 func (b *binder) checkLocalDeadlines(st *bound.Statement, old, t *schema.Table) error {
 	localColumn := func(t *schema.Table, p schema.IndexPurpose) schema.Column {
 		if t != nil {
@@ -230,7 +230,7 @@ func (b *binder) checkLocalDeadlines(st *bound.Statement, old, t *schema.Table) 
 		}
 		w := sqlerr.New(sqlerr.Warning, "%s_column \"%s\" has no time zone, so it is read as UTC", optionPrefix(p), c.Name).
 			WithDetail("Rows with local times %s.", effect).WithHint("Use the type timestamptz, or write now() AT TIME ZONE 'UTC'.")
-		if b.writesLocalTimes() {
+		if !b.loadsDump() && (p == schema.TTLIndex || b.writesLocalTimes()) { // an earlier dump does not name the zone
 			w.Code = sqlerr.InvalidParameterValue
 			return w.WithHint("Use the type timestamptz. If the rows have times in UTC, add the option %s_zone = 'UTC'.", optionPrefix(p))
 		}
@@ -242,9 +242,6 @@ func (b *binder) checkLocalDeadlines(st *bound.Statement, old, t *schema.Table) 
 
 // writesLocalTimes reports whether now() would give a timestamp column another time than that of UTC, in some season.
 func (b *binder) writesLocalTimes() bool {
-	if b.loadsDump() {
-		return false // a dump has the table as it was
-	}
 	return slices.ContainsFunc([]time.Month{time.January, time.July}, func(month time.Month) bool {
 		_, offset := time.Date(2025, month, 1, 0, 0, 0, 0, cmp.Or(b.Options.Values.Zone, time.UTC)).Zone()
 		return offset != 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -189,8 +190,8 @@ var allOptions = []tableOption{
 	deadlineColumnOption("ttl_column", schema.TTLIndex, func(d schema.Deadline) int { return d.Column }),
 	deadlineUnitOption("ttl_unit", schema.TTLIndex),
 	deadlineIndexOption("ttl_index", schema.TTLIndex),
-	deadlineZoneOption("due_zone"),
-	deadlineZoneOption("ttl_zone"),
+	deadlineZoneOption("due_zone", schema.DueIndex),
+	deadlineZoneOption("ttl_zone", schema.TTLIndex),
 	{
 		name: "merge_after", kind: plainOption, column: "interval", apply: (*binder).mergeAfter,
 		clear: func(t *schema.Table, _ bool) { t.MergeAfter = 0 },
@@ -241,8 +242,11 @@ func deadlineUnitOption(name string, p schema.IndexPurpose) tableOption {
 
 // deadlineZoneOption describes the option that confirms the zone of a timestamp. It is not stored, because the
 // zone is always UTC.
-func deadlineZoneOption(name string) tableOption {
-	return tableOption{name: name, kind: deadlineOption, text: func(*schema.Table) (string, bool) { return "", false }}
+func deadlineZoneOption(name string, p schema.IndexPurpose) tableOption {
+	return tableOption{name: name, kind: deadlineOption, text: func(t *schema.Table) (string, bool) {
+		d, ok := t.Deadline(p)
+		return "UTC", ok && t.Columns[d.Column].Type.ID == types.Timestamp
+	}}
 }
 
 // deadlineIndexOption describes the option that names the index. A dump also has a CREATE INDEX with

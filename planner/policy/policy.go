@@ -3,6 +3,7 @@ package policy
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -170,6 +171,15 @@ func Retention(t *schema.Table) schema.Interval {
 func RetentionPaused(t *schema.Table) bool {
 	j, ok := Get(t, schema.JobRetention)
 	return ok && (j.Paused || j.NextStart == vector.TimeInfinity)
+}
+
+// IsBeyondRetention reports whether the retention of a time-partitioned table would drop the slice at start.
+func IsBeyondRetention(t *schema.Table, start int64, now time.Time) bool {
+	end := t.SliceEnd(start)
+	if t.TimeUnit == 0 {
+		end = min(end, math.MaxInt64-vector.EpochUnixMicro) + vector.EpochUnixMicro
+	}
+	return end <= t.RetainedFrom(now)
 }
 
 // PauseRetention pauses the retention of t. It reports whether that was running.

@@ -35,7 +35,8 @@ func (n *Node) startBackups(c *coordinator) {
 	})
 	c.engine.System.Backups = s
 	remove := n.mux.Handle(markedMethod, func(ctx context.Context, path []byte) ([]byte, error) { return nil, n.checkMarked(ctx, string(path)) })
-	c.onClose(func(context.Context) error { remove(); s.Close(); return nil })
+	removeCopied := n.mux.Handle(copiedMethod, n.answerCopied)
+	c.onClose(func(context.Context) error { remove(); removeCopied(); s.Close(); return nil })
 	n.startJobs(&c.closers, periodic("backups", admission.Awaited, jobs.TickEvery, func(ctx context.Context) error {
 		if err := n.disownPlaces(ctx, c); err != nil {
 			return err
@@ -56,24 +57,6 @@ func (n *Node) startBackups(c *coordinator) {
 			}
 		}
 	}))
-}
-
-// disownPlaces keeps a copy of a single node from writing backups and archives into the places of the original.
-// A copied directory that is a member of a cluster has only moved.
-func (n *Node) disownPlaces(ctx context.Context, c *coordinator) error {
-	n.disowning.Lock()
-	defer n.disowning.Unlock()
-	if !n.isCopy.Load() {
-		return nil
-	}
-	if len(n.clockPeers()) == 0 {
-		if err := errors.Join(c.engine.System.Backups.Disown(ctx), c.archives.Disown(ctx)); err != nil {
-			return err
-		}
-	}
-	n.isCopy.Store(false)
-	n.noteRun()
-	return nil
 }
 
 func (n *Node) backupHealth() schedule.Health { return n.backupSchedule.Load().Health(n.clock.Now()) }

@@ -65,6 +65,11 @@ func (c *coordinator) callJob(ctx context.Context, j *policy.Job) error {
 	if owner == nil || database == nil || j.Routine == nil {
 		return sqlerr.New(sqlerr.UndefinedObject, "job %d not found", j.ID)
 	}
+	if j.NextStartSet == policy.Restored {
+		if err := jobs.CheckNotLoading(ctx, c.db, database.ID); err != nil {
+			return err
+		}
+	}
 	startup := pgwire.Startup{User: owner.Name, Database: database.Name, Parameters: map[string]string{"application_name": j.Title()}}
 	caller := background.Caller(ctx) // the session has a context of its own
 	return c.wire.RunLocal(ctx, startup, func(ctx context.Context, h pgwire.Handler, w *pgwire.Writer) error {

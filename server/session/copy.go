@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/executor/operator/write"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/protocol/copyio"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
@@ -55,18 +56,15 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 
 // copyRows runs a COPY, commits it if last is set, and returns the number of its rows.
 func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *ast.Copy, last bool, w *pgwire.Writer) (rows int64, err error) {
-	isProvisional := tree.From && !dump.Handles(tree, s.hasRelation) && s.runner.Vars.Values().CopyFromAtomic && s.runner.MayCopyProvisionally(st)
+	isProvisional := tree.From && !dump.Handles(tree, s.hasRelation) && s.runner.Vars.Values().CopyFromAtomic &&
+		s.runner.MayCopyProvisionally(st) && !ddl.LoadsDump(s.runner.Setting)
 	if !isProvisional {
 		if err := s.runner.SyncCatalog(ctx); err != nil {
 			return 0, err
 		}
 	}
 	if dump.Handles(tree, s.hasRelation) {
-		if s.dump == nil {
-			s.dump = s.forDump()
-			s.dump.AuditRestore = s.auditRestore
-		}
-		rows, err = s.dump.Copy(ctx, tree, w)
+		rows, err = s.dumpSession().Copy(ctx, tree, w)
 	} else {
 		var options copyio.Options
 		if options, err = s.runner.CopyOptions(tree); err != nil {
@@ -84,6 +82,14 @@ func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *a
 		return 0, err
 	}
 	return rows, s.runner.CommitIfLast(ctx, last)
+}
+
+func (s *Session) dumpSession() *dump.Session {
+	if s.dump == nil {
+		s.dump = s.forDump()
+		s.dump.AuditRestore = s.auditRestore
+	}
+	return s.dump
 }
 
 // copyFrom feeds the client's rows into the plan of st, an insert over physical.Input, and commits them
@@ -120,6 +126,9 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 	}()
 	for {
 		n, err := s.copyPiece(ctx, plan, source, options, w)
+		if err == nil && n > 0 && ddl.LoadsDump(s.runner.Setting) {
+			err = s.dumpSession().ProtectLoaded(ctx, plan.Copy.Table.ID)
+		}
 		if rows += n; err != nil {
 			return 0, err
 		}

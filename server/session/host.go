@@ -29,7 +29,7 @@ func (s *Session) forUndo() undo.Session {
 func (s *Session) forDump() *dump.Session {
 	r := s.runner
 	return &dump.Session{
-		Runner: r, Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Task: r.Backend.Task,
+		Runner: r, Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Task: r.Backend.Task, Advisory: r.Advisory,
 		Timescale: s.forTimescale(), Indexes: s.indexes, SendRows: s.copyPlanTo,
 	}
 }

@@ -145,7 +145,7 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 	return t
 }
 
-// deriveInstance names a sender by its pod or machine, so that two of them do not share their series. It returns ""
+// deriveInstance names a sender by its pod, or by its machine and process, so that two of them do not share their series. It returns ""
 // if the resource names neither, or if that attribute becomes a label anyway.
 func (b *Batch) deriveInstance(attributes []*common.KeyValue) string {
 	find := func(key string) *common.KeyValue {
@@ -155,7 +155,13 @@ func (b *Batch) deriveInstance(attributes []*common.KeyValue) string {
 		return nil
 	}
 	for _, keys := range [][]string{
-		{"k8s.pod.name", "k8s.namespace.name", "k8s.container.name"}, {"k8s.pod.uid"}, {"faas.instance"}, {"host.name", "container.name"}, {"host.id"}, {"container.id"},
+		{"k8s.pod.name", "k8s.namespace.name", "k8s.container.name"},
+		{"k8s.pod.uid"},
+		{"faas.instance"},
+		{"host.name", "container.name", "process.pid"},
+		{"host.id", "process.pid"},
+		{"container.id", "process.pid"},
+		{"process.pid"},
 	} {
 		a := find(keys[0])
 		if a == nil {

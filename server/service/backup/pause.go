@@ -3,10 +3,8 @@ package backup
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/syntax/format"
@@ -24,13 +22,7 @@ func (p *planner) pauseDeletion() {
 		if t := d.table; t != nil {
 			name := cmp.Or(p.saved[t.RollupID()], d)
 			oldest, hasRows := p.def.Oldest[t.ID]
-			if hasRows = hasRows && t.Sliced(); hasRows {
-				oldest = t.SliceEnd(oldest)
-			}
-			if t.TimeUnit == 0 {
-				oldest = min(oldest, math.MaxInt64-vector.EpochUnixMicro) + vector.EpochUnixMicro
-			}
-			if (isCopy || hasRows && oldest <= t.RetainedFrom(p.Now)) && policy.PauseRetention(t) {
+			if (isCopy || hasRows && t.Sliced() && policy.IsBeyondRetention(t, oldest, p.Now)) && policy.PauseRetention(t) {
 				p.notes = append(p.notes, fmt.Sprintf("the retention of %s is paused, so that it drops no restored rows; RESET (retention_paused) resumes it", name))
 			}
 			if isCopy {

@@ -18,7 +18,7 @@ import (
 func TestBatchReadsIndex(t *testing.T) {
 	for _, sql := range []string{
 		"CREATE TABLE t (id text PRIMARY KEY, at timestamptz) WITH (ttl_column = 'at')",
-		"CREATE TABLE t (id text PRIMARY KEY, at timestamp) WITH (ttl_column = 'at')",
+		"CREATE TABLE t (id text PRIMARY KEY, at timestamp) WITH (ttl_column = 'at', ttl_zone = 'UTC')",
 		"CREATE TABLE t (id text PRIMARY KEY, at int) WITH (ttl_column = 'at', ttl_unit = 's')",
 		"CREATE TABLE t (id text PRIMARY KEY, at bigint) WITH (ttl_column = 'at', ttl_unit = 's')",
 		"CREATE TABLE t (ts timestamptz NOT NULL, at timestamptz) WITH (ttl_column = 'at', time_column = 'ts')",

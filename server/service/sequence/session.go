@@ -28,6 +28,8 @@ type Connection interface {
 	Rely(replica.GroupTerm) bool
 	// BeginLastingEffect precedes a change that no rollback undoes.
 	BeginLastingEffect() error
+	// CheckRecall precedes currval and lastval. It fails if they could return the value of a later row.
+	CheckRecall() error
 }
 
 // Session implements the sequence functions for one client. One goroutine uses it at a time.
@@ -217,7 +219,7 @@ func (s *Session) setCurrent(id schema.ObjectID, v int64) {
 // Current is currval.
 func (s *Session) Current(id uint32) (int64, error) {
 	o, err := s.lookupAllowed(id, "currval")
-	if err != nil {
+	if err = cmp.Or(err, s.conn.CheckRecall()); err != nil {
 		return 0, err
 	}
 	v, ok := s.current[o.ID]
@@ -230,7 +232,7 @@ func (s *Session) Current(id uint32) (int64, error) {
 // Last is lastval.
 func (s *Session) Last() (int64, error) {
 	if v, ok := s.current[s.last]; ok && s.conn.View().ObjectByID(s.last) != nil {
-		return v, nil
+		return v, s.conn.CheckRecall()
 	}
 	return 0, undefined("lastval")
 }

@@ -90,17 +90,28 @@ func (r *Reader) databaseRows(e *emitter) error {
 	return nil
 }
 
+// lockedPassword returns the rolpassword of a role whose password was cleared. That is NULL, as in PostgreSQL. But
+// pg_dumpall would then write a role that never had one, and that trusts local clients. PASSWORD ” locks it again.
+func (r *Reader) lockedPassword() any {
+	if setting := r.q.Session.Setting; setting != nil {
+		if name, _ := setting("application_name"); name == "pg_dumpall" {
+			return ""
+		}
+	}
+	return nil
+}
+
 func (r *Reader) roleRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.RoleObject) {
 		if predefined(o) {
 			continue // the archive has it
 		}
-		a := *o.Role
+		a, password := o.Role, textOrNil(o.Role.Password)
 		if a.Password == schema.LockedPassword {
-			a.Password = ""
+			password = r.lockedPassword()
 		}
 		e.add(uint32(o.ID), o.Name, a.Superuser, a.Inherit, a.CreateRole, a.CreateDB, a.Login, a.Replication, a.BypassRLS, a.Limit,
-			textOrNil(a.Password), textOrNil(a.ValidUntil))
+			password, textOrNil(a.ValidUntil))
 	}
 	return nil
 }

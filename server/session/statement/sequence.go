@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // sequenceConnection implements sequence.Connection.
@@ -34,3 +35,15 @@ func (c sequenceConnection) Role() (schema.ObjectID, error) {
 func (c sequenceConnection) Rely(t replica.GroupTerm) bool { return c.runner.deferral.reliance.Rely(t) }
 
 func (c sequenceConnection) BeginLastingEffect() error { return c.runner.BeginLastingEffect() }
+
+// CheckRecall refuses currval and lastval while a calling statement takes the values for many rows at once. The
+// planner prevents that wherever stored SQL names one of them, so this takes a text that was put together.
+func (c sequenceConnection) CheckRecall() error {
+	for f := &c.runner.tx.frame; f != nil; f = f.outer {
+		if f.plan != nil && f.plan.DrawsValuesAhead() {
+			return sqlerr.NotSupported("currval or lastval in a computed statement, while nextval runs for several rows").
+				WithHint("Write the name of the function in a string of the calling function.")
+		}
+	}
+	return nil
+}

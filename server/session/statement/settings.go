@@ -2,6 +2,7 @@ package statement
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,8 +24,17 @@ import (
 func (r *Runner) applyStartupSettings(database, role *schema.Object, parameters map[string]string) error {
 	for _, setting := range append([]string{"session_authorization=" + r.user}, settingsOf(database, role)...) {
 		name, text, _ := strings.Cut(setting, "=")
-		// An earlier release may have stored a value that it accepted and ignored. That must not lock the role out.
-		if err := r.Vars.Set(settings.Startup, name, text); err != nil && sqlerr.Code(err) != sqlerr.FeatureNotSupported {
+		err := r.Vars.Set(settings.Startup, name, text)
+		// An earlier release may have stored a value that it accepted and ignored. The role's programs would get
+		// other results than they ask for. Only a superuser is let in, who has to remove the value.
+		if refusal, ok := errors.AsType[*sqlerr.Error](err); ok && refusal.Code == sqlerr.FeatureNotSupported {
+			refusal = refusal.WithHint("Remove the setting with ALTER ROLE or ALTER DATABASE, and RESET %s.", name)
+			if err = refusal; role.Role.Superuser {
+				refusal.Severity, err = "WARNING", nil
+				r.Notice(refusal)
+			}
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
@@ -18,32 +23,57 @@ import (
 type target struct {
 	storage schema.TableID
 	mode    tablelock.Mode
+	// pruned, unless nil, stands for those of its partitions that the parameters of a run leave.
+	pruned *physical.PartitionTree
 }
 
-// appendTargets appends the targets of a plan, those of a write before those of its input. The partitions of a
-// table are left to their first rows, because most statements touch few of them, and LOCK TABLE locks the parent too.
+// appendTargets appends the targets of a plan, those of a write before those of its input. As in PostgreSQL,
+// a partition that only gets new rows is left to the first of them, because most statements touch few.
 func appendTargets(list []target, n physical.Node) []target {
 	add := func(t *schema.Table, m tablelock.Mode) {
 		if !slices.ContainsFunc(list, func(x target) bool { return x.storage == t.Storage() && x.mode >= m }) {
-			list = append(list, target{t.Storage(), m})
+			list = append(list, target{storage: t.Storage(), mode: m})
+		}
+	}
+	addWithPartitions := func(t *schema.Table, m tablelock.Mode) {
+		if add(t, m); t.Partitioning != nil {
+			list = appendPartitions(list, n, m)
 		}
 	}
 	switch n := n.(type) {
 	case *physical.Insert:
 		add(n.Table, tablelock.RowExclusive)
 	case *physical.Upsert:
-		add(n.Table, tablelock.RowExclusive)
+		addWithPartitions(n.Table, tablelock.RowExclusive)
 	case *physical.Update:
-		add(n.Table, tablelock.RowExclusive)
+		addWithPartitions(n.Table, tablelock.RowExclusive)
 	case *physical.Delete:
-		add(n.Table, tablelock.RowExclusive)
+		addWithPartitions(n.Table, tablelock.RowExclusive)
 	case *physical.Lock:
 		for _, rows := range n.Rows {
-			add(rows.Table, tablelock.RowShare)
+			addWithPartitions(rows.Table, tablelock.RowShare)
 		}
 	}
 	for _, in := range n.Inputs() {
 		list = appendTargets(list, in)
+	}
+	return list
+}
+
+// appendPartitions appends the tables in which the scans below n look for rows to change or lock.
+func appendPartitions(list []target, n physical.Node, m tablelock.Mode) []target {
+	switch n := n.(type) {
+	case *physical.Scan:
+		if slices.Contains(n.Columns, physical.LocatorColumn) {
+			return append(list, target{storage: n.Table.Storage(), mode: m})
+		}
+	case *physical.Append:
+		if n.Pruning != nil && len(n.All) > 0 && len(appendPartitions(nil, n.All[0], m)) > 0 {
+			return append(list, target{mode: m, pruned: n.Pruning})
+		}
+	}
+	for _, in := range n.Inputs() {
+		list = appendPartitions(list, in, m)
 	}
 	return list
 }
@@ -60,13 +90,30 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 	if p.targets == nil {
 		p.targets = appendTargets([]target{}, p.Plan)
 	}
-	t := r.Txn()
-	for _, x := range p.targets {
-		if err := t.LockTable(ctx, x.storage, x.mode, true); err != nil && !errors.Is(err, txn.ErrTableGone) {
-			return err
+	var err error
+	lock := func(storage schema.TableID, m tablelock.Mode) {
+		if err == nil {
+			if err = r.Txn().LockTable(ctx, storage, m, true); errors.Is(err, txn.ErrTableGone) {
+				err = nil
+			}
 		}
 	}
-	return nil
+	for _, x := range p.targets {
+		if x.pruned == nil {
+			lock(x.storage, x.mode)
+			continue
+		}
+		// A value that takes more than a parameter leaves all partitions.
+		x.pruned.EachMatch(&physical.Evaluator{
+			Compute: func(e expr.Expr) (vector.Datum, bool) { return logical.PlainValue(e, r.tx.frame.params) },
+			Zone:    func() *time.Location { return r.ValuesNow().Zone },
+		}, func(leaf *physical.PartitionTree) {
+			if leaf.Leaf != partition.None {
+				lock(leaf.Table.Storage(), x.mode)
+			}
+		})
+	}
+	return err
 }
 
 // changeMode returns the mode in which DDL locks the tables that it changes. The statements that PostgreSQL runs beside

@@ -46,7 +46,7 @@ func (s *Service) Review(settings Settings) (meaning string, warnings []string) 
 	if thin := settings.ThinAfter; thin != nil {
 		meaning += "; after " + Spell(*thin) + ", only the last one of each day stays"
 		if seconds(*thin) <= seconds(settings.Every) {
-			warnings = append(warnings, "thin_after is only "+Spell(*thin)+", so each backup replaces the previous one of its day"+units)
+			warnings = append(warnings, "thin_after is only "+Spell(*thin)+", so each backup replaces the previous one of its day")
 		}
 	}
 	if warning := s.opts.WarnAboutPlace(settings.Place); warning != "" {

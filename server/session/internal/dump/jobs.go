@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/protocol/copyio"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/service/jobs"
 	"github.com/dejaq/fasti/server/service/syscat"
 	"github.com/dejaq/fasti/server/session/internal/timescale"
 	"github.com/dejaq/fasti/sql/expr"
@@ -46,6 +49,14 @@ func (s *Session) restoreJobs(ctx context.Context, st *ast.Copy, options copyio.
 		return 0, err
 	}
 	defer reader.Close()
+	// The jobs come before the rows that they work on. So they must not run until the session ends.
+	if ddl.LoadsDump(q.Session.Setting) {
+		// A job holds the lock only for a moment. After a timeout, another such session has it.
+		_, err := s.Advisory.Lock(ctx, nil, jobs.LoadingKey(s.CurrentDatabase()), false, replica.WaitForLock, time.Second)
+		if err != nil && !errors.Is(err, replica.ErrLockTimeout) {
+			return 0, err
+		}
+	}
 	earlier := policy.Procedures(s.View())
 	b, err := reader.Next()
 	for ; b != nil && err == nil; b, err = reader.Next() {

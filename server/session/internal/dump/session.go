@@ -37,6 +37,7 @@ type Session struct {
 	Vars      *settings.Variables
 	Sequences *sequence.Session
 	Task      *admission.Task
+	Advisory  *txn.Advisory
 	// Timescale is the same session, for adding restored jobs.
 	Timescale timescale.Session
 	// Indexes gets the indexes that a restore fails to complete.
@@ -59,6 +60,7 @@ type Runner interface {
 	BeginRestore() *catalog.Tx
 	BeginWrite(command string) error
 	CopyOptions(st *ast.Copy) (copyio.Options, error)
+	CurrentDatabase() schema.ObjectID
 	CurrentTxn() *txn.Txn
 	DetachedContext(limit time.Duration) (context.Context, context.CancelFunc)
 	HasChangedCatalog() bool
