@@ -164,6 +164,7 @@ var (
 	readsOrWrites = regexp.MustCompile(`^(SELECT|INSERT|UPDATE|DELETE|MERGE|EXECUTE|TABLE|WITH) `)
 	changesNames  = regexp.MustCompile(`CREATE |DROP | ADD |RENAME|SET SCHEMA|^SET search_path|ROLLBACK|DISCARD`)
 	callsFunction = regexp.MustCompile(`^CREATE FUNCTION (\w+\.)?([^(]+)\(.* RETURN ([^(]+)\(`)
+	changesType   = regexp.MustCompile(` ALTER (.+) TYPE (smallint|int|varchar\(40\))$`)
 	reachesFar    = regexp.MustCompile(`DROP .*CASCADE|OWNED BY`)
 )
 
@@ -201,6 +202,10 @@ func (h *history) perform(sql string) bool {
 	case outside:
 		h.exec(rest)
 	default:
+		// A rollup follows a wider type, but the view that stands for it refuses that. With USING both refuse.
+		if len(ofKind(h.objects, "rollup")) > 0 {
+			sql = changesType.ReplaceAllString(sql, "$0 USING $1")
+		}
 		if readsOrWrites.MatchString(sql) {
 			h.earlier = append(h.earlier, sql)
 		}
