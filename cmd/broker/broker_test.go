@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -50,11 +52,53 @@ func TestBroker(t *testing.T) {
 	// The broker does not poll, so only notifications can end these waits with a message: first at
 	// the due time, and then at the end of the first lease.
 	call(http.MethodPost, "/topics/mail?delay=200ms", "it's due", http.StatusOK, &sent)
-	require.Equal(t, []message{{sent.ID, 1, "it's due"}}, lease("wait=1m&lease=200ms"))
-	require.Equal(t, []message{{sent.ID, 2, "it's due"}}, lease("wait=1m&lease=1h"))
+	first := lease("wait=1m&lease=200ms")
+	require.Len(t, first, 1)
+	v := first[0].Version
+	require.Equal(t, message{sent.ID, v, "mail", 1, "it's due"}, first[0])
+	require.Equal(t, []message{{sent.ID, v + 1, "mail", 2, "it's due"}}, lease("wait=1m&lease=1h"))
 	require.Empty(t, lease(""))
 
-	call(http.MethodDelete, "/messages/"+sent.ID+"?version=1", "", http.StatusConflict, nil)
-	call(http.MethodDelete, "/messages/"+sent.ID+"?version=2", "", http.StatusOK, nil)
-	call(http.MethodDelete, "/messages/"+sent.ID+"?version=2", "", http.StatusConflict, nil)
+	call(http.MethodPost, fmt.Sprintf("/messages/%s/failures?version=%d", sent.ID, v+1), "", http.StatusOK, nil)
+	require.Equal(t, []message{{sent.ID, v + 3, "mail", 3, "it's due"}}, lease("wait=1m&lease=1h"))
+	acknowledge := func(id string, version int64, status int) {
+		t.Helper()
+		call(http.MethodDelete, fmt.Sprintf("/messages/%s?version=%d", id, version), "", status, nil)
+	}
+	acknowledge(sent.ID, v, http.StatusConflict)
+	acknowledge(sent.ID, v+3, http.StatusOK)
+	acknowledge(sent.ID, v+3, http.StatusConflict)
+	call(http.MethodPost, "/topics/mail?id="+sent.ID, "a repeat", http.StatusOK, nil)
+	require.Empty(t, lease(""))
+
+	var both []message
+	call(http.MethodPost, "/topics/mail?every=100ms&id=tick", "", http.StatusOK, nil)
+	call(http.MethodPost, "/leases", "", http.StatusBadRequest, nil)
+	call(http.MethodPost, "/leases?topic=mail&topic=other&lease=1h", "", http.StatusOK, &both)
+	require.Len(t, both, 2)
+	for _, m := range both {
+		acknowledge(m.ID, m.Version, http.StatusOK)
+	}
+	require.Len(t, lease("wait=1m"), 1)
+
+	bodies := []string{"opened", "closed"}
+	for _, body := range bodies {
+		call(http.MethodPost, "/topics/mail/keys/door", body, http.StatusOK, nil)
+	}
+	for _, body := range bodies {
+		var keys []keyMessage
+		call(http.MethodPost, "/topics/mail/key-leases?lease=1h", "", http.StatusOK, &keys)
+		require.Len(t, keys, 1)
+		require.Equal(t, body, keys[0].Body)
+		call(http.MethodDelete, fmt.Sprint("/topics/mail/keys/door?version=", keys[0].Version), "", http.StatusOK, nil)
+	}
+}
+
+// The broker's statements are those of the manual, which e2e/queues tests under failures.
+func TestStatementsAreRecipes(t *testing.T) {
+	page, err := os.ReadFile("../../docs/queue-recipes.md")
+	require.NoError(t, err)
+	for _, sql := range append(strings.Split(schemaSQL, ";"), sendSQL, leaseSQL, acknowledgeSQL, failSQL, sendOrderedSQL, leaseKeysSQL, acknowledgeKeySQL) {
+		require.Contains(t, string(page), sql+";")
+	}
 }

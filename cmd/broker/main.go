@@ -1,14 +1,19 @@
 // Command broker is an example: a small message broker with delayed delivery, built on
 // server/embedded. It has no authentication, and is not part of Fasti's releases.
 //
-//	POST   /topics/{topic}?delay=5s                   produces the request's body, and returns its ID
+//	POST   /topics/{topic}?delay=5s&every=1h&id=m1    produces the request's body once for each ID, and returns that
 //	POST   /topics/{topic}/leases?wait=20s&lease=30s  returns due messages, waiting for some if need be
+//	POST   /leases?topic=a&topic=b                    does the same, with an equal share for each topic
 //	DELETE /messages/{id}?version=1                   acknowledges a leased message
+//	POST   /messages/{id}/failures?version=1          retries it later, or makes it a dead letter
+//	POST   /topics/{topic}/keys/{key}?id=m1           produces a message that stays in order with the others of its key
+//	POST   /topics/{topic}/key-leases                 leases keys, and returns the first message of each
+//	DELETE /topics/{topic}/keys/{key}?version=1       acknowledges that message
 //	GET    /topics/{topic}                            returns the broker that the topic's clients should use
 //	GET    /status                                    says whether the broker is ready, and its data replicated
 //
 // With --cluster 3, the command runs three brokers that replicate their messages among themselves.
-// docs/queues.md explains the SQL statements.
+// docs/queue-recipes.md explains the SQL statements.
 package main
 
 import (

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,23 +11,26 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// With due_column, Fasti notifies the channel messages_due when a message becomes due. The payload
-// is the message's topic.
-const schema = `
-CREATE TABLE IF NOT EXISTS messages (
-	id      text PRIMARY KEY DEFAULT gen_random_uuid(),
-	topic   text NOT NULL,
-	at      timestamptz NOT NULL,
-	version int NOT NULL DEFAULT 0,
-	body    text NOT NULL
-) WITH (due_column = 'at', due_by = 'topic');
-CREATE INDEX IF NOT EXISTS messages_by_topic ON messages (topic, at);
-CREATE TABLE IF NOT EXISTS brokers (node_id int PRIMARY KEY, url text NOT NULL)`
+const (
+	// leaseSize is how many messages or keys a lease takes at most. Its topics get equal shares.
+	leaseSize = 100
+	// firstPause is the time until a message that has failed once is due again.
+	firstPause = time.Second
+)
 
 // message is a leased message. Its Version is the fencing token that acknowledges it.
 type message struct {
-	ID      string `json:"id"`
-	Version int    `json:"version"`
+	ID       string `json:"id"`
+	Version  int64  `json:"version"`
+	Topic    string `json:"topic"`
+	Attempts int    `json:"attempts"`
+	Body     string `json:"body"`
+}
+
+// keyMessage is the first message of a leased key.
+type keyMessage struct {
+	Key     string `json:"key"`
+	Version int64  `json:"version"`
 	Body    string `json:"body"`
 }
 
@@ -37,8 +41,8 @@ type queue struct {
 	listener      sync.WaitGroup
 
 	mu sync.Mutex
-	// sleepers has the wake-up channel and the topic of each running call of awaitLease.
-	sleepers map[chan struct{}]string
+	// sleepers has the wake-up channel and the topics of each running call of awaitLease.
+	sleepers map[chan struct{}][]string
 }
 
 func openQueue(ctx context.Context, connConfig *pgx.ConnConfig) (*queue, error) {
@@ -47,7 +51,7 @@ func openQueue(ctx context.Context, connConfig *pgx.ConnConfig) (*queue, error) 
 		return nil, err
 	}
 	poolConfig.ConnConfig = connConfig
-	q := &queue{stopListening: func() {}, sleepers: map[chan struct{}]string{}}
+	q := &queue{stopListening: func() {}, sleepers: map[chan struct{}][]string{}}
 	if q.pool, err = pgxpool.NewWithConfig(ctx, poolConfig); err != nil {
 		return nil, err
 	}
@@ -56,7 +60,7 @@ func openQueue(ctx context.Context, connConfig *pgx.ConnConfig) (*queue, error) 
 
 // createTables may run on all brokers at once.
 func (q *queue) createTables(ctx context.Context) error {
-	_, err := q.pool.Exec(ctx, schema)
+	_, err := q.pool.Exec(ctx, schemaSQL+"; CREATE TABLE IF NOT EXISTS brokers (node_id int PRIMARY KEY, url text NOT NULL)")
 	return err
 }
 
@@ -71,31 +75,18 @@ func (q *queue) close() {
 	q.pool.Close()
 }
 
-func (q *queue) produce(ctx context.Context, topic, body string, delay time.Duration) (id string, err error) {
-	err = q.pool.QueryRow(ctx, "INSERT INTO messages (topic, at, body) VALUES ($1, now() + $2::interval, $3) RETURNING id",
-		topic, delay, body).Scan(&id)
-	return id, err
+// change runs a statement, and reports whether it has found a row to change.
+func (q *queue) change(ctx context.Context, sql string, args ...any) (bool, error) {
+	tag, err := q.pool.Exec(ctx, sql, args...)
+	return tag.RowsAffected() > 0, err
 }
 
-// lease takes up to 100 due messages, and hides them from other consumers for the given length.
-func (q *queue) lease(ctx context.Context, topic string, length time.Duration) ([]message, error) {
-	rows, err := q.pool.Query(ctx, `
-		UPDATE messages SET at = now() + $2::interval, version = version + 1
-		WHERE id IN (SELECT id FROM messages WHERE topic = $1 AND at <= now()
-		             ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED)
-		RETURNING id, version, body`, topic, length)
-	if err != nil {
-		return nil, err
-	}
-	return pgx.CollectRows(rows, pgx.RowToStructByPos[message])
-}
-
-// awaitLease is like lease, but sleeps for up to wait while no message is due.
-func (q *queue) awaitLease(ctx context.Context, topic string, length, wait time.Duration) ([]message, error) {
+// awaitLease runs a statement that leases rows of some topics. It sleeps for up to wait while none is due.
+func awaitLease[T any](ctx context.Context, q *queue, topics []string, wait time.Duration, sql string, args ...any) ([]T, error) {
 	// Register before the first lease. Otherwise a notification could arrive in between and be missed.
 	wake := make(chan struct{}, 1)
 	q.mu.Lock()
-	q.sleepers[wake] = topic
+	q.sleepers[wake] = topics
 	q.mu.Unlock()
 	defer func() {
 		q.mu.Lock()
@@ -105,24 +96,22 @@ func (q *queue) awaitLease(ctx context.Context, topic string, length, wait time.
 
 	timeout := time.After(wait)
 	for {
-		messages, err := q.lease(ctx, topic, length)
-		if err != nil || len(messages) > 0 {
-			return messages, err
+		rows, err := q.pool.Query(ctx, sql, args...)
+		if err != nil {
+			return nil, err
+		}
+		leased, err := pgx.CollectRows(rows, pgx.RowToStructByPos[T])
+		if err != nil || len(leased) > 0 {
+			return leased, err
 		}
 		select {
 		case <-wake: // another consumer may be faster, and then this one sleeps again
 		case <-timeout:
-			return messages, nil
+			return leased, nil
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
-}
-
-// acknowledge deletes a message. It reports false if the message is gone or was leased again.
-func (q *queue) acknowledge(ctx context.Context, id string, version int32) (bool, error) {
-	tag, err := q.pool.Exec(ctx, "DELETE FROM messages WHERE id = $1 AND version = $2", id, version)
-	return tag.RowsAffected() == 1, err
 }
 
 // keepListening reconnects after errors. No wake-up is lost meanwhile, because LISTEN announces the
@@ -146,7 +135,7 @@ func (q *queue) listen(ctx context.Context, connConfig *pgx.ConnConfig) error {
 		return err
 	}
 	defer func() { _ = conn.Close(ctx) }()
-	if _, err := conn.Exec(ctx, "LISTEN messages_due"); err != nil {
+	if _, err := conn.Exec(ctx, "LISTEN messages_due; LISTEN keys_due"); err != nil {
 		return err
 	}
 	for {
@@ -162,7 +151,7 @@ func (q *queue) wake(topic string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for wake, awaited := range q.sleepers {
-		if awaited == topic {
+		if slices.Contains(awaited, topic) {
 			select {
 			case wake <- struct{}{}:
 			default: // it has a wake-up already

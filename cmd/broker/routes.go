@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,11 +13,14 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 const (
 	maxBodyBytes = 1 << 20
 	maxNameBytes = 200
+	maxTopics    = leaseSize
 	defaultLease = 30 * time.Second
 )
 
@@ -23,43 +28,104 @@ const (
 // that Fasti's dependencies register.
 func routes(q *queue) *http.ServeMux {
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /topics/{topic}", func(w http.ResponseWriter, r *http.Request) {
-		topic, topicErr := name(r, "topic")
-		delay, delayErr := duration(r, "delay", 0)
-		body, bodyErr := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
-		if refuse(w, topicErr, delayErr, bodyErr, checkText("body", string(body), maxBodyBytes)) {
-			return
-		}
-		id, err := q.produce(r.Context(), topic, string(body), delay)
-		reply(w, map[string]string{"id": id}, err)
-	})
-	mux.HandleFunc("POST /topics/{topic}/leases", func(w http.ResponseWriter, r *http.Request) {
-		topic, topicErr := name(r, "topic")
-		length, lengthErr := duration(r, "lease", defaultLease)
-		wait, waitErr := duration(r, "wait", 0)
-		if refuse(w, topicErr, lengthErr, waitErr) {
-			return
-		}
-		messages, err := q.awaitLease(r.Context(), topic, length, wait)
-		reply(w, messages, err)
-	})
+	mux.HandleFunc("POST /topics/{topic}", q.produce)
+	mux.HandleFunc("POST /topics/{topic}/leases", q.lease)
+	mux.HandleFunc("POST /leases", q.lease)
 	mux.HandleFunc("DELETE /messages/{id}", func(w http.ResponseWriter, r *http.Request) {
-		id, idErr := name(r, "id")
-		version, versionErr := strconv.ParseInt(r.URL.Query().Get("version"), 10, 32)
-		if versionErr != nil {
-			versionErr = errors.New("version must be the number that the lease returned")
+		if id, v, ok := leaseOf(w, r, "id"); ok {
+			q.finish(w, r, acknowledgeSQL, id, v)
 		}
-		if refuse(w, idErr, versionErr) {
+	})
+	mux.HandleFunc("POST /messages/{id}/failures", func(w http.ResponseWriter, r *http.Request) {
+		if id, v, ok := leaseOf(w, r, "id"); ok {
+			q.finish(w, r, failSQL, id, v, firstPause)
+		}
+	})
+	mux.HandleFunc("POST /topics/{topic}/keys/{key}", q.produce)
+	mux.HandleFunc("POST /topics/{topic}/key-leases", q.leaseKeys)
+	mux.HandleFunc("DELETE /topics/{topic}/keys/{key}", func(w http.ResponseWriter, r *http.Request) {
+		topic, err := name(r, "topic")
+		if refuse(w, err) {
 			return
 		}
-		deleted, err := q.acknowledge(r.Context(), id, int32(version))
-		if err == nil && !deleted {
-			http.Error(w, "the message is gone, or another consumer has leased it", http.StatusConflict)
-			return
+		if key, v, ok := leaseOf(w, r, "key"); ok {
+			q.finish(w, r, acknowledgeKeySQL, topic, key, v)
 		}
-		reply(w, map[string]string{"id": id}, err)
 	})
 	return mux
+}
+
+func (q *queue) produce(w http.ResponseWriter, r *http.Request) {
+	topic, topicErr := name(r, "topic")
+	key, keyErr := name(r, "key")
+	id := cmp.Or(r.URL.Query().Get("id"), rand.Text())
+	delay, delayErr := duration(r, "delay", 0)
+	every, everyErr := duration(r, "every", 0)
+	if key != "" && delay+every != 0 {
+		keyErr = errors.New("a message with a key takes neither delay nor every")
+	}
+	body, bodyErr := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
+	if refuse(w, topicErr, keyErr, checkText("id", id, maxNameBytes), delayErr, everyErr, bodyErr, checkText("body", string(body), maxBodyBytes)) {
+		return
+	}
+	sql, rest := sendSQL, []any{delay, pgtype.Interval{Microseconds: max(every.Microseconds(), 1), Valid: every > 0}}
+	if key != "" {
+		sql, rest = sendOrderedSQL, []any{key}
+	}
+	_, err := q.change(r.Context(), sql, append([]any{id, topic, string(body)}, rest...)...) // a repeat changes nothing
+	reply(w, map[string]string{"id": id}, err)
+}
+
+func (q *queue) lease(w http.ResponseWriter, r *http.Request) {
+	topics := r.URL.Query()["topic"]
+	if topic := r.PathValue("topic"); topic != "" {
+		topics = []string{topic}
+	}
+	length, lengthErr := duration(r, "lease", defaultLease)
+	wait, waitErr := duration(r, "wait", 0)
+	errs := []error{lengthErr, waitErr}
+	for _, topic := range topics {
+		errs = append(errs, checkText("topic", topic, maxNameBytes))
+	}
+	if len(topics) == 0 || len(topics) > maxTopics {
+		errs = append(errs, fmt.Errorf("a lease needs 1 to %d topics", maxTopics))
+	}
+	if refuse(w, errs...) {
+		return
+	}
+	messages, err := awaitLease[message](r.Context(), q, topics, wait, leaseSQL, topics, leaseSize/len(topics), length)
+	reply(w, messages, err)
+}
+
+func (q *queue) leaseKeys(w http.ResponseWriter, r *http.Request) {
+	topic, topicErr := name(r, "topic")
+	length, lengthErr := duration(r, "lease", defaultLease)
+	wait, waitErr := duration(r, "wait", 0)
+	if refuse(w, topicErr, lengthErr, waitErr) {
+		return
+	}
+	messages, err := awaitLease[keyMessage](r.Context(), q, []string{topic}, wait, leaseKeysSQL, topic, leaseSize, length)
+	reply(w, messages, err)
+}
+
+// leaseOf returns the ID or key that a request names, and the version of its lease. It refuses a request without them.
+func leaseOf(w http.ResponseWriter, r *http.Request, wildcard string) (leased string, version int64, ok bool) {
+	leased, nameErr := name(r, wildcard)
+	version, versionErr := strconv.ParseInt(r.URL.Query().Get("version"), 10, 64)
+	if versionErr != nil {
+		versionErr = errors.New("version must be the number that the lease returned")
+	}
+	return leased, version, !refuse(w, nameErr, versionErr)
+}
+
+// finish runs a statement that ends a lease.
+func (q *queue) finish(w http.ResponseWriter, r *http.Request, sql string, args ...any) {
+	isHeld, err := q.change(r.Context(), sql, args...)
+	if err == nil && !isHeld {
+		http.Error(w, "the message is gone, or another consumer has leased it", http.StatusConflict)
+		return
+	}
+	reply(w, struct{}{}, err)
 }
 
 func name(r *http.Request, wildcard string) (string, error) {

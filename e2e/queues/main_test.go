@@ -1,4 +1,4 @@
-// Package queues tests what a broker with many tenants needs beside the statements of a queue: quotas, and a view of the backlog.
+// Package queues tests what a broker with many tenants needs beside a plain queue: the manual's recipes, quotas, and a view of the backlog.
 package queues
 
 import (
