@@ -254,6 +254,10 @@ func TestRecoverFromSeveral(t *testing.T) {
 	db.run(`CREATE MATERIALIZED VIEW weekly WITH (timescaledb.continuous) AS
 		SELECT time_bucket('7 days', ts) AS week, sum(v) AS total FROM events GROUP BY 1`)
 	db.run("CALL refresh_continuous_aggregate('weekly', NULL, NULL)")
+	db.run(`CREATE TYPE mood AS ENUM ('sad', 'glad');
+		CREATE TABLE keyed (k int PRIMARY KEY, m mood, s text) WITH (partitions = 16, partition_by = 'k');
+		CREATE TABLE packed (k int, m mood, s text) WITH (partitions = 16, partition_by = 'k');
+		INSERT INTO keyed SELECT generate_series(1, 100); INSERT INTO packed TABLE keyed`)
 	require.Equal(t, "40", client{t, c.Nodes[1].Connect(t)}.run("SELECT count(*) FROM events"))
 	c.Nodes[1].Stop(t)
 
@@ -263,6 +267,9 @@ func TestRecoverFromSeveral(t *testing.T) {
 		require.NoError(c, err)
 	})
 	db.run("SELECT setval('events_id_seq', 5000000)")
+	db.run("ALTER TYPE mood ADD VALUE 'unused'; ALTER TYPE mood ADD VALUE 'calm'; ALTER TABLE keyed ADD a float8, ADD b text; ALTER TABLE packed ADD a date, ADD b numeric")
+	db.run("INSERT INTO keyed SELECT g, 'calm', 's', 1, 'b' FROM generate_series(101, 5000) g")
+	db.run("INSERT INTO packed SELECT g, 'calm', 's', '2024-01-01', g FROM generate_series(101, 50000) g")
 	db.run(insert, 301, 330)
 	db.run("CREATE TABLE late (k int PRIMARY KEY) WITH (partitions = 16, partition_by = 'k')")
 	db.run("INSERT INTO late SELECT generate_series(1, 200)")
@@ -292,6 +299,14 @@ func TestRecoverFromSeveral(t *testing.T) {
 		require.Equal(t, "t", db.run("SELECT bool_and(id IN (SELECT id FROM events)) FROM events_duplicates1"))
 		require.Equal(t, "t", db.run("SELECT count(*) > 0 FROM events WHERE v > 300"), "shards that the metadata did not know")
 		require.Equal(t, "0", db.run("CREATE TABLE late (k int PRIMARY KEY); SELECT count(*) FROM late"))
+
+		// A later column or label takes over no values of a lost one.
+		db.run("ALTER TYPE mood ADD VALUE 'angry'")
+		for _, table := range []string{"keyed", "packed"} {
+			require.Contains(t, out, "rows of table public."+table+" have 2 more columns")
+			db.run("ALTER TABLE %s ADD c float8, ADD d text; UPDATE %[1]s SET s = s || 't'", table)
+			require.Equal(t, "0|lost_label_4|st", db.run("SELECT count(c) + count(d), m, s FROM %s WHERE k > 100 GROUP BY m, s", table))
+		}
 	})
 
 	t.Run("groups without a replica", func(t *testing.T) {

@@ -10,7 +10,7 @@
 //  2. Report (report.go). The operator learns what may be missing, and decides.
 //  3. Build (build.go). A new data directory is staged inside the target. The target's own files of
 //     rows are hard links, so only the groups of other directories take more space.
-//  4. Repair (repair.go, rebuild.go, sequences.go). A node without listeners runs on the staged
+//  4. Repair (repair.go, lost.go, rebuild.go, sequences.go). A node without listeners runs on the staged
 //     directory. It reconciles the shards with the metadata, and everything that is derived from
 //     rows with the rows.
 //  5. Commit. Package datadir replaces the target's content by the staged one, atomically.

@@ -129,7 +129,10 @@ func (r *repair) run(ctx context.Context) error {
 	steps := []func(context.Context) error{r.settleMoves, r.adoptOrDropShards, r.openMissingShards}
 	if !r.metadataComplete {
 		skipIDs := func(ctx context.Context) error { return r.node.Catalog.SkipIDs(ctx, r.lastStorage, objectIDGap) }
-		steps = append(steps, skipIDs, r.advanceSequences)
+		coverLost := func(ctx context.Context) error {
+			return errors.Join(r.eachTable(ctx, r.coverLostColumns), r.eachTable(ctx, r.coverLostLabels))
+		}
+		steps = append(steps, skipIDs, coverLost, r.advanceSequences)
 	}
 	if !r.lacksNothing() || len(r.metadata.cluster.Rescues()) > 0 {
 		steps = append(steps, r.repairTables)
