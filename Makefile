@@ -3,7 +3,7 @@ GO       ?= go
 PKG      ?= ./...
 DATA     ?= fasti-data
 
-.PHONY: help run cluster build test check lint fmt deps demo test-slow test-all test-rest test-binary test-race test-deferred test-oracle
+.PHONY: help run cluster build test check lint fmt deps demo test-slow test-all test-rest test-binary test-race test-race-sessions test-oracle
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 } \
 	  sub(/^### /, "") { printf "    %-15s %s\n", substr($$0, 1, index($$0, ":") - 1), substr($$0, index($$0, ":") + 2) }' $(MAKEFILE_LIST)
@@ -39,29 +39,24 @@ dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
 	GO=$(GO) FASTI_BINARY= bash cmd/fasti/deploy/dist.sh dist $(PLATFORMS)
 
 # A node that was started in bin/ or dist/ has its data there, which the file FASTI marks.
-# LINKED can name any folder, so only the files of e2e/link-once.sh are removed from it.
 .PHONY: clean
-clean: ## remove bin/, dist/ and the linked test binaries, but no data
+clean: ## remove bin/ and dist/, but no data
 	@if find bin dist -name FASTI 2>/dev/null | grep .; then echo 'move this data directory away first' >&2; exit 1; fi
 	rm -rf bin dist
-	$(if $(LINKED),rm -f '$(LINKED)'/github.com_dejaq_fasti*@*)
 
 ##@ Test and lint (PKG=./kv/... selects packages)
 
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = sql-gateway lint race-packages test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows promql mutants rollback lift previous regressions test-arm64 vet-darwin
+CHECKS = sql-gateway lint race-packages test test-slow test-console test-binary test-race test-rest test-race-sessions test-oracle sql-histories hidden-rows promql mutants rollback lift previous regressions test-arm64 vet-darwin
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
 $(CHECKS): export GOGC = 400
 # Property tests get a fixed seed, so that make test cannot fail by chance. make histories draws fresh ones.
 $(CHECKS): export RAPID_SEED ?= 1
 $(CHECKS): export FASTI_BINARY ?= $(CURDIR)/bin/test/fasti
-# Linking the test binaries takes a fifth of make test, so they are kept in Go's build cache. LINKED= turns that off.
-LINKED ?= $(shell $(GO) env GOCACHE)/fasti-test-binaries
-LINK_ONCE = $(if $(LINKED),-toolexec 'bash "$(CURDIR)/e2e/link-once.sh" "$(LINKED)"')
-# -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
-GOTEST_CACHED = $(GO) test -vet=off -timeout 20m $(LINK_ONCE)
+GOTEST_CACHED = $(GO) test -vet=off -timeout 30m
+# -count 1 turns off Go's cache of test results.
 GOTEST = $(GOTEST_CACHED) -count 1
 # The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
 # Property tests have tried all their cases without the race detector, and repeat the first 15 with it.
@@ -75,8 +70,6 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # The end-to-end suites are clients of separate server processes, so the race detector would see only the tests' own code.
 E2E = github.com/dejaq/fasti/e2e/%
-# make test and make test-slow list here the end-to-end tests that they leave to make test-rest; see fastitest.Need.
-DEFERRED = bin/test/deferred-quick bin/test/deferred-slow
 # packages_with returns patterns for the packages outside e2e whose tests contain a text.
 packages_with = $(addprefix %/,$(shell grep -rl --include='*_test.go' '$1' meta kv sql planner executor server cmd | sed 's,/[^/]*$$,,'))
 ORACLES = $(filter $(call packages_with,FASTI_PG),$(PACKAGES))
@@ -96,22 +89,30 @@ MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 # This lets Linux delay the timers of the tests and their servers by up to a millisecond, so that they wake less often.
 COARSE_TIMERS = { echo 1000000 >/proc/self/timerslack_ns; } 2>/dev/null;
 
-# run_half runs the quick or the slow tests of some packages. e2e/slow-tests.txt says which test is which.
-# A package of unit tests that has passed runs again only after a change to what it imports or reads.
 # Five packages run at once, because many tests wait more than they compute. fastitest.Parallel overlaps further ones.
-run_half = : >bin/test/deferred-$1; set -- $2; $(COARSE_TIMERS) [ $$\# = 0 ] || TEST_DEFERRED='$(CURDIR)/bin/test/deferred-$1' \
-	$(GOTEST_CACHED) -p 5 -skip '^$(TIMED)' -exec '$(CACHE_UNITS) bash "$(CURDIR)/e2e/select-tests.sh" $1' "$$@"
-CACHE_UNITS = bash "$(CURDIR)/e2e/cache-results.sh" $(firstword $(shell cat e2e/slow-tests.txt e2e/*.sh | cksum))
-SLOW_PACKAGES = $(filter $(addprefix github.com/dejaq/fasti/,$(shell awk '/^[a-z]/ { print $$1 }' e2e/slow-tests.txt)),$(PACKAGES))
+GOTEST_OVERLAPPED = $(COARSE_TIMERS) $(GOTEST_CACHED) -p 5 -skip '^$(TIMED)'
+
+# A slow test begins with gotest.Slow, which skips it under -short. Go has no flag for the opposite, so these
+# functions find such tests among some packages. A quick test that shares its name with one of them runs again.
+test_files = $(patsubst github.com/dejaq/fasti/%,%/*_test.go,$1)
+with_slow_tests = $(filter $(addprefix github.com/dejaq/fasti/,$(shell grep -ls '^.gotest\.Slow' $(call test_files,$1) /dev/null | sed 's,/[^/]*$$,,')),$1)
+slow_tests = '^($(shell grep -hs -B1 '^.gotest\.Slow' $(call test_files,$1) /dev/null | $(TEST_NAMES)))$$'
+# This joins the names of the tests in some lines of Go with |.
+TEST_NAMES = sed -nE 's/^func ((Test|Fuzz)[A-Za-z0-9_]*).*/\1/p' | sort -u | paste -s -d '|' -
+SLOW_PACKAGES = $(call with_slow_tests,$(PACKAGES))
 
 test: test-binary ## the quick tests of all packages; needs only Go, and installs nothing
-	@$(call run_half,quick,$(PACKAGES))
+	@$(GOTEST_OVERLAPPED) -short $(PACKAGES)
 	@set -- $(filter $(call packages_with,^func.$(TIMED)),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -run '^$(TIMED)' "$$@"
 
-test-slow: test-binary ## the long tests: models, crashes, storms and upgrades; needs only Go too
-	@$(call run_half,slow,$(SLOW_PACKAGES))
+# Some programs, such as ip, are in /usr/sbin.
+test-slow: export PATH := $(PATH):/usr/sbin
+test-slow: test-binary ## the other tests: models, crashes, storms, upgrades and real clients; skips those whose program is missing
+	@set -- $(SLOW_PACKAGES); [ $$# = 0 ] || { $(GOTEST_OVERLAPPED) -run $(call slow_tests,$(PACKAGES)) "$$@"; }
 
-test-all: ## make test and make test-slow, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them
+# With this variable a missing program fails its test; see fastitest.Need.
+test-all: export TEST_REQUIRE_PROGRAMS = 1
+test-all: ## installs all programs; then make test, make test-slow, the race detector, the oracles and the browser
 	@echo 'make test-all installs the programs that are missing, with apt-get (as root) and npm; e2e/deps.sh lists them.'
 	@$(MAKE) --no-print-directory deps
 	@$(MAKE) --no-print-directory test
@@ -119,13 +120,13 @@ test-all: ## make test and make test-slow, then the race detector, PostgreSQL 15
 	@$(MAKE) --no-print-directory test-rest
 
 test-rest: deps test-binary ## the last part of test-all, after make test and make test-slow
-	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-deferred test-oracle $(if $(filter ./... ./server/... ./server/http/console,$(PKG)),test-console)
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-race-sessions test-oracle $(if $(filter ./... ./server/... ./server/http/console,$(PKG)),test-console)
 
 # RACE_HALF=quick or slow limits the race detector to the tests of make test or of make test-slow.
 RACE_PACKAGES = $(filter-out $(SEQUENTIAL) $(E2E),$(if $(filter slow,$(RACE_HALF)),$(SLOW_PACKAGES),$(PACKAGES)))
 test-race: test-binary
 	@set -- $(RACE_PACKAGES); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(NO_RACE)' \
-	  $(if $(RACE_HALF),-exec 'bash "$(CURDIR)/e2e/select-tests.sh" $(RACE_HALF)') "$$@"
+	  $(if $(filter quick,$(RACE_HALF)),-short) $(if $(filter slow,$(RACE_HALF)),-run $(call slow_tests,$(RACE_PACKAGES))) "$$@"
 	@set -- $(if $(filter quick,$(RACE_HALF)),,$(filter %/kv/txn,$(PACKAGES))); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 
 # This compiles what test-race needs, so that CI can do so while other tests wait.
@@ -133,21 +134,19 @@ test-race: test-binary
 race-packages:
 	@CGO_ENABLED=1 $(GO) build -race -tags pebblegozstd ./server/embedded
 
-# e2e/clients gets the race detector, because it also embeds a node. Some programs, such as ip, are in /usr/sbin.
-test-deferred: test-binary
-	@ls $(DEFERRED) >/dev/null || { echo 'run make test and make test-slow first, which list the tests that they leave out' >&2; exit 1; }
-	@PATH="$$PATH:/usr/sbin"; status=0; for p in $$(cut -d ' ' -f 1 $(DEFERRED) | sort -u); do \
-	  tests="^($$(sed -n "s,^$$p ,,p" $(DEFERRED) | sort -u | paste -s -d '|' -))\$$"; \
-	  if [ $$p = ./e2e/clients ]; then $(GOTEST_RACE) $$p -run "$$tests"; else $(GOTEST) $$p -run "$$tests"; fi || status=1; \
-	done; exit $$status
+# These end-to-end tests get the race detector, because they embed a node.
+test-race-sessions: test-binary
+	@set -- $(filter %/e2e/clients,$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '^($(shell <e2e/clients/session_test.go $(TEST_NAMES)))$$'
 
 test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL 15
 	@set -- $(ORACLES); [ $$# = 0 ] || bash e2e/with-postgres.sh $(GOTEST) -p 1 -run '^TestOracle' "$$@"
 
 # The server of the end-to-end suites, built once for all of them. It checks its plans; see planner/barriers.go.
 CHECKS_PLANS = -ldflags '-w -X github.com/dejaq/fasti/planner.checksPlans=on'
+# go build touches its output even if nothing has changed, which would discard the suites' cached results.
 test-binary:
-	$(GO) build $(CHECKS_PLANS) -o bin/test/fasti ./cmd/fasti
+	$(GO) build $(CHECKS_PLANS) -o bin/test/built ./cmd/fasti
+	@cmp -s bin/test/built bin/test/fasti || install bin/test/built bin/test/fasti
 
 check: lint test-all ## what a push needs
 

@@ -142,8 +142,8 @@ test-arm64: test-binary ## under QEMU, which it installs: encodings, values, fun
 	GOARCH=arm64 $(GO) build $(CHECKS_PLANS) -o '$(FASTI_ARM64)' ./cmd/fasti
 	$(ARM64_TEST) ./e2e/arm64
 	$(ON_ARM64) -parallel 1 ./e2e/cluster ./e2e/backup -run '$(ARM64_FIXTURES)'
-	GOARCH=arm64 $(ARM64_TEST) -exec qemu-aarch64-static -short $(ARM64_UNITS)
-	$(ON_ARM64) -short ./e2e/logictest -run '^TestFiles$$' -files '$(ARM64_FILES)'
+	GOARCH=arm64 $(ARM64_TEST) -exec qemu-aarch64-static $(ARM64_UNITS)
+	$(ON_ARM64) ./e2e/logictest -run '^TestFiles$$' -files '$(ARM64_FILES)'
 
 vet-darwin: ## check that all code and tests compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) vet $(PKG)
@@ -165,7 +165,7 @@ slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest fil
 
 .PHONY: sql-gateway
 sql-gateway: test-binary ## the logic and isolation tests through a gateway of three data nodes; FORWARD=off keeps all statements on the gateway
-	@$(COARSE_TIMERS) TEST_NODES=3 TEST_GATEWAY=only TEST_FORWARD=$(or $(FORWARD),always) $(GOTEST) -short -p 2 ./e2e/logictest ./e2e/isolation -run '^Test(Files|Isolation|Notify)$$'
+	@$(COARSE_TIMERS) TEST_NODES=3 TEST_GATEWAY=only TEST_FORWARD=$(or $(FORWARD),always) $(GOTEST) -p 2 ./e2e/logictest ./e2e/isolation -run '^Test(Files|Isolation|Notify)$$'
 
 sql-cluster: deps ## the logic, isolation, differential and aging tests on three data nodes and a gateway, with pushdown on and off
 	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential ./e2e/aging -p 1 -count 1 -timeout 60m || exit 1; done

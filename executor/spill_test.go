@@ -6,9 +6,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/executor/base/op/optest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func TestOneGroupMayExceedMemory(t *testing.T) {
+	gotest.Slow(t)
 	d := readings(t)
 	d.options.Spool, d.options.MemoryLimit, d.options.WorkMem = optest.Space(t, -1), 12<<20, 512<<10
 	// The values 0 to 49,999 come twice, and those up to 99,999 once.

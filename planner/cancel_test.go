@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Planning a long statement asks Check all the time, and ends with its error whenever it comes.
 func TestCancelled(t *testing.T) {
+	gotest.Slow(t)
 	c := newCatalog(t)
 	for name, sql := range map[string]string{
 		"conditions": "select 1 from cpu where " + strings.Repeat("host = 'a' and usage = 1 or ", 3000) + "true",

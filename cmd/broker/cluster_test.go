@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // asBroker is set in the environment of the processes that runCluster starts from the test binary.
@@ -65,9 +67,7 @@ func freePorts(t *testing.T, n int) int {
 // Three brokers start with one command. After kill -9 of the one that leads the topic, another delivers
 // every message that was confirmed, and the killed one returns as the same node.
 func TestClusterSurvivesKill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts three processes")
-	}
+	gotest.Slow(t)
 	t.Setenv(asBroker, "1")
 	port := freePorts(t, 6)
 	s := settings{dir: t.TempDir(), brokers: 3, http: fmt.Sprint("127.0.0.1:", port), rpc: fmt.Sprint("127.0.0.1:", port+3)}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // classes has statements that run in this order, each after the lowest log_statement that logs it.
@@ -58,6 +59,7 @@ func loggedAt(level string) (statements []string) {
 
 // TestClassesOfPostgreSQL checks the table of classes. PostgreSQL sends its log to a client that asks for it.
 func TestClassesOfPostgreSQL(t *testing.T) {
+	gotest.Slow(t)
 	config, err := pgx.ParseConfig(fastitest.StartPostgres(t))
 	require.NoError(t, err)
 	var logged []string

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // identity is a certificate with its key, in memory and in files.
@@ -151,6 +152,7 @@ func TestCertificates(t *testing.T) {
 
 // TestRealClients shows a certificate with psql, curl and Fasti's own command.
 func TestRealClients(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, fastitest.PostgresProgram("psql"), "curl")
 	c, authority := startWithAuthority(t)
 	ann := issue(t, authority, "ann", time.Hour)

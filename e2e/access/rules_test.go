@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func writeRules(t *testing.T, text string) (path string) {
@@ -155,6 +156,7 @@ func TestReload(t *testing.T) {
 
 // TestViewOfPostgreSQL gives both servers a file with valid and invalid lines, and compares pg_hba_file_rules.
 func TestViewOfPostgreSQL(t *testing.T) {
+	gotest.Slow(t)
 	dsn := fastitest.StartPostgres(t)
 	conn, err := pgx.Connect(t.Context(), dsn)
 	require.NoError(t, err)

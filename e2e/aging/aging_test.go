@@ -13,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -81,6 +82,7 @@ func (w *twins) exercise(changes []string) {
 // Merged tables of each layout answer like their twins, under late writes and after ADD COLUMN. Their
 // chunks and ctids stay what they were.
 func TestMergedTables(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	for _, l := range layouts {
 		t.Run(l.name, func(t *testing.T) {
@@ -99,6 +101,7 @@ func TestMergedTables(t *testing.T) {
 
 // A row with a mistyped year survives the merge of the range that ends at the epoch of stored times.
 func TestMergeKeepsFarRows(t *testing.T) {
+	gotest.Slow(t)
 	w := &twins{t, fastitest.StartSuite(t, "--data", t.TempDir()).Connect(t)}
 	w.must(`CREATE SCHEMA aged; CREATE TABLE aged.t (at timestamp NOT NULL) WITH (origin = '1998-08-07', merge_after = '1 day');
 		INSERT INTO aged.t SELECT generate_series(timestamp '1999-12-30', '1999-12-31 23:45', '15 min');
@@ -112,6 +115,7 @@ func TestMergeKeepsFarRows(t *testing.T) {
 // A locking cursor holds its table from DECLARE on, as in PostgreSQL. A VACUUM before its first FETCH does not
 // disturb it: it returns its rows and really locks them. The table merges afterwards.
 func TestLockingCursorAcrossMerge(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	for _, isolation := range []string{"READ COMMITTED", "REPEATABLE READ"} {
 		for _, wait := range []string{"SKIP LOCKED", "NOWAIT", ""} {
@@ -129,6 +133,7 @@ func TestLockingCursorAcrossMerge(t *testing.T) {
 
 // Keyed tables whose full shards have closed answer like twins without a cap, also to upserts.
 func TestClosedShards(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	upsert := "INSERT INTO @.t SELECT " + rowOfG + " FROM generate_series(#, # + 200) g ON CONFLICT (device, at) DO UPDATE SET note = t.note || '+'"
 	for _, l := range layouts[1:4] {
@@ -148,6 +153,7 @@ func TestClosedShards(t *testing.T) {
 
 // After its shards have closed, a keyed series that has overflowed is about as small as one that has not.
 func TestClosedShardsAreSmall(t *testing.T) {
+	gotest.Slow(t)
 	w := newTwins(t, fastitest.Start(t, "--data", t.TempDir()).Connect(t), "at timestamp, device int, v float8, PRIMARY KEY (device, at)",
 		"slice = '7 days', max_rows = 20000", "slice = '7 days'")
 	w.same("INSERT INTO @.t SELECT timestamp '2020-01-01' + g / 100 * interval '1 s', g % 100, sin(g) FROM generate_series(0, 79999) g")
@@ -158,6 +164,7 @@ func TestClosedShardsAreSmall(t *testing.T) {
 // drop_chunks and retention remove exactly the same slices from a merged table, fire no triggers, and leave
 // a continuous aggregate its history. The store then passes its check, and survives kill -9 and a restore.
 func TestDropMergedSlices(t *testing.T) {
+	gotest.Slow(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
 	w := newTwins(t, server.Connect(t), columns, merging+", max_rows = 1000", keeping)
@@ -190,6 +197,7 @@ func TestDropMergedSlices(t *testing.T) {
 
 // Emptied slices go once no snapshot needs them. A read of the past then fails instead of missing rows.
 func TestEmptiedSlices(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	w := newTwins(t, server.Connect(t), columns, keeping, keeping)
 	w.same(fill)
@@ -229,6 +237,7 @@ func TestMergeAfter(t *testing.T) {
 // The first search after a restart leaves shards out. It still finds keys that are newer than their shard's
 // summary, and an older snapshot finds those that a newer summary lacks.
 func TestStoredSummaries(t *testing.T) {
+	gotest.Slow(t)
 	data := t.TempDir()
 	server := fastitest.Start(t, "--data", data)
 	w := &twins{t, server.Connect(t)}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // This file tests the dropping of slices whose merged shard stays.
@@ -64,6 +65,7 @@ func (w *twins) requireDropped() {
 
 // A drop that has removed a row goes on to its end, although it is cancelled and its buckets are refreshed.
 func TestCancelledDrop(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	require.Equal(t, "96", interruptDrop(t, server, func(w *twins, dropper uint32) {
 		_, err := w.conn.Exec(t.Context(), "SELECT pg_cancel_backend($1)", dropper)
@@ -76,6 +78,7 @@ func TestCancelledDrop(t *testing.T) {
 
 // A drop that has removed a row is completed after a crash, without a statement that needs it.
 func TestKilledDrop(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	interruptDrop(t, server, func(*twins, uint32) { server.Crash(t) })
 	fastitest.AwaitValue(t, server.DSN(), inFirstDay, "0")
@@ -84,6 +87,7 @@ func TestKilledDrop(t *testing.T) {
 
 // Writers of the slices that are being dropped come after the drop: they find no row, and their own rows stay.
 func TestWritersOfDroppedSlices(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	const lastRow = " WHERE device = 19 AND at = '2020-01-01 23:59'"
 	for sql, rows := range map[string]string{
@@ -103,6 +107,7 @@ func TestWritersOfDroppedSlices(t *testing.T) {
 
 // A slice is dropped in one transaction even if its index entries are more than a transaction may write.
 func TestDropOfLargeSlice(t *testing.T) {
+	gotest.Slow(t)
 	w := newTwins(t, fastitest.Start(t, "--data", t.TempDir(), "--max-txn-bytes", "1MiB").Connect(t), columns, merging, keeping)
 	w.same(fill+" AND g < 1500", "INSERT INTO @.t SELECT '2020-01-01', g, g, g FROM generate_series(1, 1000) g", "CREATE INDEX ON @.t (repeat(md5(note), 60))")
 	w.vacuumUntil(1)

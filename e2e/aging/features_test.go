@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // This file tests the features that rely on which shards a table has.
@@ -14,6 +15,7 @@ import (
 // An incremental backup notices a deletion that has emptied only some shards of a slice. It then follows a
 // merge, a late row and dropped slices.
 func TestIncrementalBackup(t *testing.T) {
+	gotest.Slow(t)
 	server, place := fastitest.StartSuite(t, "--data", t.TempDir()), t.TempDir()
 	w := newTwins(t, server.Connect(t), columns, keeping+", partitions = 2, partition_by = 'device'", keeping)
 	for _, sql := range []string{
@@ -37,6 +39,7 @@ func TestIncrementalBackup(t *testing.T) {
 
 // VACUUM leaves emptied slices while an old snapshot is open, because that may be a backup's.
 func TestEmptiedSlicesOutlastBackup(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	w, reader := newTwins(t, server.Connect(t), columns, keeping, keeping), &twins{t, server.Connect(t)}
@@ -49,6 +52,7 @@ func TestEmptiedSlicesOutlastBackup(t *testing.T) {
 
 // Dropping a slice that has just been emptied leaves the other slices the history that gc_ttl promises.
 func TestHistoryOutlastsEmptiedSlice(t *testing.T) {
+	gotest.Slow(t)
 	w := newTwins(t, fastitest.StartSuite(t, "--data", t.TempDir()).Connect(t), columns, "gc_ttl = '1 hour'", keeping)
 	w.same(fill+" AND g < 30", "SELECT pg_sleep(0.01)")
 	before := w.must("SELECT now()")
@@ -59,6 +63,7 @@ func TestHistoryOutlastsEmptiedSlice(t *testing.T) {
 // A continuous aggregate bounds its list of frozen buckets by freezing the gaps between them too. That also
 // works if the gaps are inside a merged shard, which a late row in such a gap shows.
 func TestFrozenGaps(t *testing.T) {
+	gotest.Slow(t)
 	w := newTwins(t, fastitest.StartSuite(t, "--data", t.TempDir()).Connect(t), columns, merging, keeping)
 	w.same("INSERT INTO @.t (at) SELECT timestamp '2020-01-01' + g * interval '2 hours' FROM generate_series(0, 90) g",
 		"CREATE MATERIALIZED VIEW @.hours WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', at), count(*) FROM @.t GROUP BY 1")
@@ -71,6 +76,7 @@ func TestFrozenGaps(t *testing.T) {
 
 // A row has the same ctid through its partition and through the parent, before and after a merge.
 func TestCTIDThroughParent(t *testing.T) {
+	gotest.Slow(t)
 	w := newTwins(t, fastitest.StartSuite(t, "--data", t.TempDir()).Connect(t), columns, merging, keeping)
 	w.same(fill+" AND g < 1000", `CREATE TABLE @.parent (note text, n int, device int, at timestamp) PARTITION BY LIST (device);
 		ALTER TABLE @.parent ATTACH PARTITION @.t DEFAULT; CREATE TABLE @.other PARTITION OF @.parent FOR VALUES IN (9)`)

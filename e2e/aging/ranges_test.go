@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // An index that sets the sort order has no entries, so a range of its first column searches the rows.
 func TestRangesOfSeries(t *testing.T) {
+	gotest.Slow(t)
 	conn := fastitest.Start(t, "--in-memory").Connect(t)
 	for kind, value := range map[string]string{
 		"uuid":     "rpad(lpad(to_hex(%s), 2, '0'), 32, '7')::uuid",

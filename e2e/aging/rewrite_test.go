@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // This file tests tables whose row key is a unique index, on a node alone and through a gateway.
@@ -22,6 +23,7 @@ func aloneAndThroughGateway(t *testing.T, test func(server *fastitest.Server)) {
 
 // Creating an index leaves the rows where they are, which their ctid shows.
 func TestIndexKeepsRows(t *testing.T) {
+	gotest.Slow(t)
 	aloneAndThroughGateway(t, func(server *fastitest.Server) {
 		w := newTwins(t, server.Connect(t), series, "slice = '7 days'", "slice = '7 days'")
 		w.same("ALTER TABLE plain.t DROP CONSTRAINT IF EXISTS once; CREATE UNIQUE INDEX ON plain.t (at, device, (1))", fill+" AND g < 300")
@@ -40,6 +42,7 @@ func TestIndexKeepsRows(t *testing.T) {
 // A snapshot reads the rows that it had before a rewrite, also after further DDL. The former storage goes
 // once the snapshot has ended.
 func TestSnapshotOutlastsRewrite(t *testing.T) {
+	gotest.Slow(t)
 	aloneAndThroughGateway(t, func(server *fastitest.Server) {
 		reader := &twins{t, server.Connect(t)}
 		for _, ddl := range []string{
@@ -75,6 +78,7 @@ func TestSnapshotOutlastsRewrite(t *testing.T) {
 
 // The history that gc_ttl keeps outlasts a rewrite.
 func TestHistoryOutlastsRewrite(t *testing.T) {
+	gotest.Slow(t)
 	aloneAndThroughGateway(t, func(server *fastitest.Server) {
 		w := newTwins(t, server.Connect(t), series, "gc_ttl = '1 hour'", keeping)
 		w.same(fill+" AND g < 30", "SELECT pg_sleep(0.01)")

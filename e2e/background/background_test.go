@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func TestMain(m *testing.M) { fastitest.Main(m) }
@@ -106,6 +107,7 @@ func TestExpiryRunsAtOnce(t *testing.T) {
 
 // Calls through a gateway reach all nodes, and a restart ends the holds of that node alone.
 func TestCluster(t *testing.T) {
+	gotest.Slow(t)
 	cluster := fastitest.StartCluster(t)
 	gateway := cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"})
 	c := client{t, gateway.Connect(t)}

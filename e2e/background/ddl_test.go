@@ -9,11 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A strong lock stops the build of a due index that Fasti has begun by itself, and that index is finished later.
 // An open transaction keeps the build from ending, so the lock would otherwise have to wait for it.
 func TestBuildGivesWayToDDL(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	t.Run("node", func(t *testing.T) {
 		server := fastitest.Start(t, "--in-memory")

@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A scheduled procedure holds all work and releases it, without waiting for itself. It then stays in its
 // run, which must not keep a second procedure from starting.
 func TestJobControlsWork(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := client{t, fastitest.Start(t, "--in-memory").Connect(t)}
 	c.run("CREATE TABLE steps (name text)",

@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestKeptSequenceIsReported restores a table whose rows are ahead of a sequence that it shares.
 func TestKeptSequenceIsReported(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, "CREATE SEQUENCE ids START 50", "CREATE TABLE t (id int DEFAULT nextval('ids'))", "INSERT INTO t DEFAULT VALUES")
@@ -27,6 +29,7 @@ func TestKeptSequenceIsReported(t *testing.T) {
 
 // TestEnumIsNoRegType checks that unrelated DDL does not make a backup read a table again.
 func TestEnumIsNoRegType(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, "CREATE TYPE region AS ENUM ('eu')", "CREATE TABLE t (r region, rs region[])", "INSERT INTO t VALUES ('eu', '{eu}')")
@@ -39,6 +42,7 @@ func TestEnumIsNoRegType(t *testing.T) {
 // TestIDsIncrease checks that a new backup is the latest one even if the cluster's clock has not
 // passed the time of the previous backup.
 func TestIDsIncrease(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	first, _ := backUp(t, node, place)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // createCPU makes ten days of 2020 with 24 rows each.
@@ -58,6 +59,7 @@ func duckDB(t *testing.T, query string) string {
 // TestArchiveAndRestore lets retention archive rows of many types, some in merged shards and some behind
 // row security, and compares the restored rows with a copy.
 func TestArchiveAndRestore(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()
 	const table = `"a/../b ""c"`
@@ -98,6 +100,7 @@ func TestArchiveAndRestore(t *testing.T) {
 
 // TestArchiveOfOtherTimes restores a range of each kind of time column.
 func TestArchiveOfOtherTimes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()
 	for i, c := range []struct{ column, options, value string }{
@@ -118,6 +121,7 @@ func TestArchiveOfOtherTimes(t *testing.T) {
 
 // TestArchiveAfterColumnChanges changes the columns between drops, and reads the files with DuckDB and with a restore.
 func TestArchiveAfterColumnChanges(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, fastitest.Tool("duckdb"))
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()
@@ -139,6 +143,7 @@ func TestArchiveAfterColumnChanges(t *testing.T) {
 
 // TestArchiveThatFails takes the place away. No slice goes, the node says why, and all is archived afterwards.
 func TestArchiveThatFails(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), filepath.Join(t.TempDir(), "place")
 	dsn := server.DSN()
@@ -159,6 +164,7 @@ func TestArchiveThatFails(t *testing.T) {
 
 // TestArchiveAndDropChunks checks that the archive has exactly the rows that transactions have dropped.
 func TestArchiveAndDropChunks(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()
 	psql(t, dsn, "BEGIN", createCPU, archiveTo("cpu", place), dropBefore(2), "COMMIT")
@@ -184,6 +190,7 @@ func TestArchiveAndDropChunks(t *testing.T) {
 
 // TestWhoMayArchive checks that only a superuser makes the server write to a place, and only for suitable tables.
 func TestWhoMayArchive(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), filepath.Join(t.TempDir(), "place")
 	psql(t, dsn, createCPU, "CREATE ROLE plain", "ALTER TABLE cpu OWNER TO plain", "CREATE TABLE keyed (id int PRIMARY KEY)",
@@ -208,6 +215,7 @@ func TestWhoMayArchive(t *testing.T) {
 // TestCopiesLeaveTheArchiveAlone copies a table with an archive in several ways. No copy drops a slice or
 // writes to the place, until one is told to take over.
 func TestCopiesLeaveTheArchiveAlone(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, "pg_dump", "psql")
 	fastitest.Parallel(t)
 	data, place := t.TempDir(), t.TempDir()
@@ -250,6 +258,7 @@ func TestCopiesLeaveTheArchiveAlone(t *testing.T) {
 
 // TestArchiveOfExtremes lets DuckDB and a restore read neighbouring values whose differences overflow, between NULLs.
 func TestArchiveOfExtremes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, fastitest.Tool("duckdb"))
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()

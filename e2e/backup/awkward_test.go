@@ -16,6 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var connectedTables = flag.Int("tables", 600, "the number of tables in TestConnectedTables")
@@ -23,6 +24,7 @@ var connectedTables = flag.Int("tables", 600, "the number of tables in TestConne
 // TestAwkwardBackup restores an earlier release's backup of testdata/awkward.sql. All rows must come
 // back, and the result must survive another backup.
 func TestAwkwardBackup(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const place = "testdata/awkward"
 	node := strings.Replace(startNode(t), "postgres@", "fasti@", 1)
@@ -52,6 +54,7 @@ func TestAwkwardBackup(t *testing.T) {
 
 // TestVerifyPlansTheRestore removes a table from a manifest, and keeps all checksums right.
 func TestVerifyPlansTheRestore(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	place := t.TempDir()
 	require.NoError(t, os.CopyFS(place, os.DirFS("testdata/format1")))
@@ -68,6 +71,7 @@ func TestVerifyPlansTheRestore(t *testing.T) {
 // TestConnectedTables restores and overwrites more connected tables than one transaction can change.
 // They share a function and a parent, which refers to the last of them and names it in a row.
 func TestConnectedTables(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place, n := fastitest.Start(t, "--in-memory"), t.TempDir(), *connectedTables
 	conn := server.Connect(t)
@@ -108,6 +112,7 @@ func TestConnectedTables(t *testing.T) {
 // TestJobsAndOddIndexes overwrites more jobs than one transaction holds. The backup also has an
 // unbuilt index that names an object, and an index whose function has lost a temporary type.
 func TestJobsAndOddIndexes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, "CREATE TABLE t AS SELECT 1 AS a", "CREATE DOMAIN pg_temp.d AS int",
@@ -132,6 +137,7 @@ func TestJobsAndOddIndexes(t *testing.T) {
 
 // TestBackupBesideDDL takes a backup while another session removes rows and renames labels without a pause.
 func TestBackupBesideDDL(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	psql(t, server.DSN(), "CREATE TABLE accounts AS SELECT i, md5(i::text) FROM generate_series(1, 100000) i",
@@ -158,6 +164,7 @@ func TestBackupBesideDDL(t *testing.T) {
 
 // TestChangesAfterTheBackup restores tables whose types, names and start times have been overtaken.
 func TestChangesAfterTheBackup(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, "CREATE TABLE old (n int)", "CREATE TYPE link AS (r regclass)", "CREATE TABLE links AS SELECT '(old)'::link, '(1)'::old",
@@ -187,6 +194,7 @@ func TestChangesAfterTheBackup(t *testing.T) {
 // TestDumpKeepsWhatComesLate copies tables and continuous aggregates that depend on what pg_dump
 // restores after the rows: keys, indexes and the rows of materialized views.
 func TestDumpKeepsWhatComesLate(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node := startNode(t)
 	psql(t, node, `\i testdata/late.sql`)
@@ -196,6 +204,7 @@ func TestDumpKeepsWhatComesLate(t *testing.T) {
 // TestExtremeRows restores rows whose text is huge or unreadable, a row that a later default has made
 // too long, and indexes that fail on the new number of an object.
 func TestExtremeRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	source, target, place := startNode(t), startNode(t), t.TempDir()
 	psql(t, source, `\i testdata/extreme.sql`)
@@ -218,6 +227,7 @@ func TestExtremeRows(t *testing.T) {
 
 // TestSkipRows copies a server on which one table has a row that is too long for the target.
 func TestSkipRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, "CREATE TABLE good AS SELECT 1", "CREATE TABLE bad AS SELECT repeat('x', 3000000)")
@@ -234,6 +244,7 @@ func TestSkipRows(t *testing.T) {
 
 // TestManyLongRows restores a table in which fewer rows than a batch exceed the limit of a transaction.
 func TestManyLongRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	source, target, place := startNode(t), startNode(t, "--max-txn-bytes", "24MiB"), t.TempDir()
 	psql(t, source, "CREATE TABLE t AS SELECT i, repeat('x', 100000) || i FROM generate_series(1, 300) i")

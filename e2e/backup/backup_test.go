@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // createSeries creates 40 days with 1,000 rows each.
@@ -30,6 +31,7 @@ INSERT INTO series SELECT timestamptz '2025-01-01 00:00+00' + i * interval '86.4
 const seriesDigest = "SELECT count(*), md5(string_agg(series::text, '' ORDER BY ts, v)) FROM series"
 
 func TestIncremental(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	data, place := t.TempDir(), t.TempDir()
 	server := fastitest.Start(t, "--data", data)
@@ -100,6 +102,7 @@ func relay(t *testing.T, server *fastitest.Server, toServer bool, limit int64, i
 }
 
 func TestInterruptions(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	psql(t, server.DSN(), createSeries)
@@ -141,6 +144,7 @@ func TestInterruptions(t *testing.T) {
 // TestTransfersUnderKill runs two backups at a time into one place, while clients move money between
 // a regular and a time-partitioned table, and the server and the backups are killed.
 func TestTransfersUnderKill(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	data, place := t.TempDir(), t.TempDir()
 	server := fastitest.Start(t, "--data", data)
@@ -216,6 +220,7 @@ func transferUntilError(ctx context.Context, dsn string, count *atomic.Int64) {
 }
 
 func TestS3(t *testing.T) {
+	gotest.Slow(t)
 	root, address := startS3(t)
 	useS3(t, "http://"+address)
 	const place = "s3://bucket/some/prefix"

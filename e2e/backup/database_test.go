@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestOneDatabase restores a dropped database, overwrites it and copies it. Everything else must stay as it is.
 func TestOneDatabase(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()
 	in := func(database string) string { return strings.Replace(dsn, "/fasti?", "/"+database+"?", 1) }
@@ -42,6 +44,7 @@ func TestOneDatabase(t *testing.T) {
 
 // TestCopyOfFirstDatabase copies the database whose ID and public schema are built in, with every kind of object.
 func TestCopyOfFirstDatabase(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, "psql", "pg_dump")
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()

@@ -13,11 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestPlaceOfTwoClusters backs up an empty replacement into the place of the original. A restore must
 // not guess which of the two the user wants.
 func TestPlaceOfTwoClusters(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	original, replacement, place := startNode(t), startNode(t), t.TempDir()
 	psql(t, original, "CREATE TABLE t AS SELECT 1 AS n")
@@ -39,6 +41,7 @@ func TestPlaceOfTwoClusters(t *testing.T) {
 
 // TestLikelyMistakes checks the warnings about short times and about a place inside the data directory.
 func TestLikelyMistakes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	data, outside := t.TempDir(), t.TempDir()
 	dsn := fastitest.Start(t, "--data", data).DSN()
@@ -71,6 +74,7 @@ func TestLikelyMistakes(t *testing.T) {
 
 // TestScheduleKeepsToItsPlace checks that neither a copy of the data directory nor a bare mount point gets backups.
 func TestScheduleKeepsToItsPlace(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	data, place := t.TempDir(), filepath.Join(t.TempDir(), "place")
 	server := fastitest.Start(t, "--data", data)
@@ -93,6 +97,7 @@ func TestScheduleKeepsToItsPlace(t *testing.T) {
 
 // TestCopiedClusterKeepsOffThePlace moves the directory of one node, which changes nothing, and then those of all.
 func TestCopiedClusterKeepsOffThePlace(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	psql(t, c.DSN(), scheduleDaily(t.TempDir()))
@@ -124,6 +129,7 @@ func TestCopiedClusterKeepsOffThePlace(t *testing.T) {
 // TestOverwriteBesideNewMetric restores over the tables of the Prometheus endpoint. The view of a
 // metric that the backup lacks must stay with its privileges, and read the restored tables.
 func TestOverwriteBesideNewMetric(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	dsn := server.DSN()

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestRestoreAt restores a table as it was before a wrong UPDATE, and then thins the backups by hand and
 // by the schedule.
 func TestRestoreAt(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn, place := startNode(t), t.TempDir()
 	psql(t, dsn, "CREATE TABLE t AS SELECT 1 AS n")
@@ -45,6 +47,7 @@ func TestRestoreAt(t *testing.T) {
 // TestMomentsOfLargeCommit counts up in one table while a large commit to another holds the timestamps back. For the
 // moment before each step, neither a read of the past nor the choice of a backup may see that step.
 func TestMomentsOfLargeCommit(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	dsn, loader := s.DSN(), s.Connect(t)

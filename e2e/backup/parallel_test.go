@@ -15,10 +15,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The connections of a backup with --jobs read one snapshot, although all tables keep changing together.
 func TestParallelBackup(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	source, target, place := fastitest.StartSuite(t, "--in-memory"), startNode(t), t.TempDir()
 	update, all := "", "TABLE t0"
@@ -49,6 +51,7 @@ func TestParallelBackup(t *testing.T) {
 // A stalled backup of a cluster lets the table that it has read be collected, and still gets the
 // snapshot of the other tables. Several jobs then restore them, and pack them meanwhile.
 func TestBackupReleasesTables(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	spec := fastitest.NodeSpec{Args: []string{"--max-txn-bytes", "1MiB"}}
 	c, place := fastitest.StartNodes(t, spec, spec, spec), t.TempDir()
@@ -88,6 +91,7 @@ func TestBackupReleasesTables(t *testing.T) {
 
 // Large regular tables are backed up in ranges of their keys, which the next backup takes over.
 func TestBackupByKeyRanges(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	source, target, place := startNode(t), startNode(t), t.TempDir()
 	var sums []string
@@ -113,6 +117,7 @@ func TestBackupByKeyRanges(t *testing.T) {
 // The full shards of a draft are closed while a load, a rewrite or a restore fills it. Their keys stay
 // unique, also during the filling.
 func TestFullShardsOfDrafts(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	spec := fastitest.NodeSpec{Args: []string{"--max-txn-bytes", "1MiB"}}
 	c, place := fastitest.StartNodes(t, spec, spec, spec), t.TempDir()

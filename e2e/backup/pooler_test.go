@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/service/backup/archive"
 	"github.com/dejaq/fasti/server/service/backup/place"
 )
@@ -13,6 +14,7 @@ import (
 // TestSessionStaysAsItWas backs up and restores over a connection with unusual settings, as a pooler would lend one.
 // The values must survive, and so must the settings. The restore must keep its session from its plan to its commit.
 func TestSessionStaysAsItWas(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE TABLE t AS SELECT date '2024-02-03' AS day, pi() AS x;

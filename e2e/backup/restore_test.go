@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var writeFixture = flag.String("write-fixture", "", "a new directory in which TestFixtures stores a backup of this release")
@@ -53,6 +54,7 @@ func checkBehaviour(t *testing.T, dsn string) {
 }
 
 func TestNodeToClusterAndBack(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, everything, later)
@@ -92,6 +94,7 @@ func TestNodeToClusterAndBack(t *testing.T) {
 
 // TestFixtures restores the backups that earlier releases wrote. They must never be replaced.
 func TestFixtures(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	source := startNode(t)
 	psql(t, source, everything)
@@ -110,6 +113,7 @@ func TestFixtures(t *testing.T) {
 }
 
 func TestOneTable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
 	psql(t, node, everything)
@@ -143,6 +147,7 @@ func TestOneTable(t *testing.T) {
 }
 
 func TestDamageIsRefused(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	target := startNode(t)
 	damages := map[string]func(path string, data []byte) error{
@@ -176,6 +181,7 @@ func TestDamageIsRefused(t *testing.T) {
 }
 
 func TestOnlySuperusers(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node := startNode(t)
 	psql(t, node, "CREATE ROLE reader LOGIN CREATEROLE CREATEDB IN ROLE pg_read_all_data")
@@ -188,6 +194,7 @@ func TestOnlySuperusers(t *testing.T) {
 
 // TestBeyondOneTransaction restores more rows and more definitions than one transaction may write.
 func TestBeyondOneTransaction(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	source, place := startNode(t), t.TempDir()
 	psql(t, source, "CREATE TABLE large AS SELECT i, repeat(md5(i::text), 8) AS pad FROM generate_series(1, 40000) i")

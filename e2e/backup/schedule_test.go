@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func scheduleDaily(place string) string {
@@ -26,6 +27,7 @@ func takeScheduled(t *testing.T, dsn string) {
 
 // TestSchedule follows a schedule through a failure and a restart, and restores its backup.
 func TestSchedule(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	data, place := t.TempDir(), filepath.Join(t.TempDir(), "place")
 	server := fastitest.Start(t, "--data", data)
@@ -59,6 +61,7 @@ func TestSchedule(t *testing.T) {
 
 // TestScheduleAfterFailover kills the manager, and restores a backup that its successor has taken.
 func TestScheduleAfterFailover(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c, place := fastitest.StartCluster(t), t.TempDir()
 	psql(t, c.DSN(), "CREATE TABLE t AS SELECT 1 AS n", fmt.Sprintf("SELECT fasti.schedule_backups('%s', '1 second', '1 hour')", place))
@@ -75,6 +78,7 @@ func TestScheduleAfterFailover(t *testing.T) {
 // TestPruneBesideBackup stalls a backup that reuses the files of an earlier one. Meanwhile another
 // backup supersedes both, and a prune deletes those files.
 func TestPruneBesideBackup(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	prune := []string{"backup", "--to", place, "--prune", "--keep", "0"}

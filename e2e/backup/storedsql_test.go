@@ -7,11 +7,13 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestStoredSQLOfEarlierRelease restores definitions whose names an earlier release did not fix. They
 // must ignore namesakes, block drops, follow renames and survive pg_dump.
 func TestStoredSQLOfEarlierRelease(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node := startNode(t)
 	succeeds(t, restoreArgs(node, "testdata/unfixed_names")...)
@@ -37,6 +39,7 @@ func TestStoredSQLOfEarlierRelease(t *testing.T) {
 // TestNamesakesInEarlierBodies checks that the bodies of an earlier release neither take a stranger's
 // table nor choose between equal ones, and that their literals keep their time zone and date order.
 func TestNamesakesInEarlierBodies(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node := startNode(t)
 	succeeds(t, restoreArgs(node, "testdata/namesakes")...)
@@ -61,6 +64,7 @@ func TestNamesakesInEarlierBodies(t *testing.T) {
 // TestStoredSQLSurvivesDump dumps definitions that need objects which pg_dump creates late, or whose
 // names have changed.
 func TestStoredSQLSurvivesDump(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node := startNode(t)
 	psql(t, node, `

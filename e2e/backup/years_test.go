@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const (
@@ -190,6 +191,7 @@ func (s *faultyS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // rows of the past. There are backfills, changes of the table and of a continuous aggregate, a failing bucket,
 // killed managers and a restore. Every bucket must equal a model, and the archive the rows that were dropped.
 func TestThreeYears(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, fastitest.Tool("duckdb"))
 	root, address := startS3(t)
 	s3 := &faultyS3{ReverseProxy: *httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})}

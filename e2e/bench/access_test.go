@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var accessRows = flag.Int("access-rows", 20000, "how many messages and measurements TestAccess has")
@@ -60,6 +62,7 @@ func (s *system) accessTables(t *testing.T, rows int, keyed, sliced string) {
 // -bench-report it also prints how long the statements take; use -access-rows 3000000
 // for a realistic size.
 func TestAccess(t *testing.T) {
+	gotest.Slow(t)
 	server, _, systems := start(t)
 	systems[0].accessTables(t, *accessRows, ` WITH (time_column = '')`, ` WITH (time_column = 'due')`)
 	systems[1].accessTables(t, *accessRows, ``, ``)

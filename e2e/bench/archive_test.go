@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var archiveReadings = flag.Int("archive-readings", 0, "how many readings TestArchiveRate loads; 0 skips it")
@@ -22,6 +23,7 @@ var archiveReadings = flag.Int("archive-readings", 0, "how many readings TestArc
 // TestArchiveRate compares archiving with DuckDB's COPY of the same rows to a Parquet file. Fasti's time
 // includes the checksums, the syncs and reading the files back.
 func TestArchiveRate(t *testing.T) {
+	gotest.Slow(t)
 	if *archiveReadings == 0 {
 		t.Skip("make bench NAME=archive runs it")
 	}

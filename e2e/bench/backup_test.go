@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // timedRun is what one command has cost.
@@ -69,6 +70,7 @@ func sizeOfFiles(t *testing.T, root string) (size int64) {
 // It also prints the size of a second backup after one new day, and the memory for ten times the rows.
 // The sample in testdata has only six days, so its figure for one new day says little.
 func TestBackupRate(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("make bench NAME=backup runs it")
 	}

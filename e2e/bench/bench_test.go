@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var reportFlag = flag.Bool("bench-report", false, "measure, and print a table; the environment variable FLIGHTS names the csv.gz to load")
@@ -214,6 +215,7 @@ func sliceRows(t *testing.T, file string, origin time.Time, width time.Duration)
 // hour is read from four or five shards, and the shards that are registered are
 // those the data needs. With -bench-report it measures as well.
 func TestBench(t *testing.T) {
+	gotest.Slow(t)
 	if *reportFlag {
 		report(t)
 		return

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const (
@@ -33,6 +34,7 @@ type longWork func(ctx context.Context, s *system, c *pgx.Conn, worker int) erro
 // TestCommitsBesideLongWork prints the rate and the latency of one-row updates while other clients
 // keep the server busy with each kind of long work.
 func TestCommitsBesideLongWork(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("make bench NAME=beside runs it")
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -41,6 +42,7 @@ type brokerRates struct{ cycle, lease, remove, read, snapshot, rangeLease, dueLe
 // TestBroker runs a message broker's statements on both systems and checks that no message is lost
 // or leased twice. With -bench-report it does so at full size and prints the rates.
 func TestBroker(t *testing.T) {
+	gotest.Slow(t)
 	backlog, span := int64(2000), 20*time.Millisecond
 	if *reportFlag {
 		backlog, span = *backlogFlag, *spanFlag
@@ -69,6 +71,7 @@ func TestBroker(t *testing.T) {
 // TestLongCycle runs only the cycle on Fasti, to show whether its rate, memory and disk stay level.
 // It then times a restart after a crash.
 func TestLongCycle(t *testing.T) {
+	gotest.Slow(t)
 	if *cycleFlag <= 0 {
 		t.Skip("needs -queue-cycle")
 	}

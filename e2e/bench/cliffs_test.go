@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var cliffsFlag = flag.Bool("queue-cliffs", false, "run TestQueueCliffs, with sizes that follow from -queue-rows")
@@ -30,6 +31,7 @@ const keyByID = "PRIMARY KEY (id)"
 // TestQueueCliffs runs the cycle of TestBroker in the settings that are hardest for Fasti, each on new
 // servers. It prints the rates and the servers' CPU time for each message.
 func TestQueueCliffs(t *testing.T) {
+	gotest.Slow(t)
 	if !*cliffsFlag {
 		t.Skip("needs -queue-cliffs")
 	}
@@ -136,6 +138,7 @@ func processStat(pid int) (parent int, cpu time.Duration, err error) {
 // TestReplicatedQueue compares a queue on three nodes with one on PostgreSQL with two standbys, of which
 // one must confirm each commit. Fasti's rate is the mean over the node that the clients use.
 func TestReplicatedQueue(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("needs -bench-report")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -116,6 +117,7 @@ func (w *crowdWorkload) measure(t *testing.T, isFasti bool, dsns []string) (resu
 
 // TestCrowds measures how much work gets done when far more clients press on a server than it has cores.
 func TestCrowds(t *testing.T) {
+	gotest.Slow(t)
 	if !*crowdsFlag {
 		t.Skip("run by make bench NAME=crowds")
 	}

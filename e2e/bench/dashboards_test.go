@@ -15,6 +15,7 @@ import (
 	"github.com/tidwall/gjson"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )
 
@@ -48,6 +49,7 @@ var dashboardKinds = []dashboardKind{
 // TestPrometheusDashboards times what dashboards and rulers ask, on an hour of samples and many ended
 // series, at rest and between further writes. Fasti's answers must be Prometheus's.
 func TestPrometheusDashboards(t *testing.T) {
+	gotest.Slow(t)
 	if *prometheusFlag == "" {
 		t.Skip("make bench NAME=prometheus runs it")
 	}

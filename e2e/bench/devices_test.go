@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -104,6 +106,7 @@ func deviceWorkloads(t *testing.T) (list []deviceWorkload) {
 
 // TestDevices measures the short statements of an application whose devices report one row at a time.
 func TestDevices(t *testing.T) {
+	gotest.Slow(t)
 	if !*devicesFlag {
 		t.Skip("run by make bench NAME=devices")
 	}

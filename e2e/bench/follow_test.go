@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A move is a migration of pgbench's tables that follows its source.
@@ -96,6 +97,7 @@ func (m move) finish(t *testing.T) (took []time.Duration) {
 // TestFollowRate compares the rate at which fasti migrate --follow applies changes with the rate at
 // which pgbench writes them, and the time of --finish for 100,000 rows with that for 1,000,000.
 func TestFollowRate(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("make bench NAME=follow runs it")
 	}

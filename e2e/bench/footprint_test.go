@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var footprint = flag.Bool("footprint", false, "measure the disk space of idle nodes that hold the flights")
@@ -63,6 +64,7 @@ func TestEmptyFootprint(t *testing.T) {
 
 // An idle node that holds the flights takes at most 150 MB beside its reserve, alone or in a cluster.
 func TestFootprint(t *testing.T) {
+	gotest.Slow(t)
 	if !*footprint {
 		t.Skip("run make bench NAME=footprint")
 	}

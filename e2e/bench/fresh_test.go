@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const (
@@ -122,6 +123,7 @@ func queryHour(t *testing.T, s *system, end int) time.Duration {
 // TestFreshRows: a query for one host's newest hour sees every committed reading while a load runs.
 // With -bench-report it compares the query's time during the load with its time on the idle server.
 func TestFreshRows(t *testing.T) {
+	gotest.Slow(t)
 	loads := []freshLoad{
 		{name: "COPY of 10,000 rows", steps: 3 * stepsPerHour, batchSize: 100, copies: true},
 		{name: "INSERT of 100 rows", steps: 2 * stepsPerHour, batchSize: 1},

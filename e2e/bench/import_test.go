@@ -13,11 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestImportRate compares fasti import with psql's \copy into the same server, and prints the
 // importer's peak memory for one file and for three times as many rows.
 func TestImportRate(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("make bench NAME=import runs it")
 	}

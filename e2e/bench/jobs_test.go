@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // timedJob is a background job and the statements that give it work. In them, :n stands for a number of rows.
@@ -51,6 +52,7 @@ var timedJobs = []timedJob{
 // TestJobsBesideCommits times one run of each background job on an idle server, and the same run
 // beside 200 small commits a second.
 func TestJobsBesideCommits(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("make bench NAME=jobs runs it")
 	}

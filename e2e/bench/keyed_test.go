@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const (
@@ -20,6 +22,7 @@ const (
 // TestKeyedWrites writes to tables with a primary key on both systems, and checks what the tables
 // have afterwards. With -bench-report it does so at full size and prints the rates.
 func TestKeyedWrites(t *testing.T) {
+	gotest.Slow(t)
 	rows, span := int64(4000), 20*time.Millisecond
 	if *reportFlag {
 		rows, span = 2_000_000, *spanFlag

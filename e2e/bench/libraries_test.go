@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -31,6 +32,7 @@ var (
 // number. After it has read a line, it works until no job is left or the time is over, and prints how many jobs it has
 // done. It fails if a job runs twice.
 func TestLibraries(t *testing.T) {
+	gotest.Slow(t)
 	if !*librariesFlag {
 		t.Skip("needs -libraries; e2e/clients tests the libraries")
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var operatorReadings = flag.Int("operator-readings", 0, "how many readings TestOperators loads; 0 skips it")
@@ -26,6 +27,7 @@ var operatorReadings = flag.Int("operator-readings", 0, "how many readings TestO
 // must be installed, and checks that the answers agree. It also prints the rows that each query examines,
 // and the share of the CPU samples that falls to parallel workers.
 func TestOperators(t *testing.T) {
+	gotest.Slow(t)
 	if *operatorReadings == 0 {
 		t.Skip("make bench NAME=operators runs it")
 	}

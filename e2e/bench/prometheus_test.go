@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -85,6 +86,7 @@ type loadedStore struct {
 // TestPrometheusRates sends a fleet's metrics to the peers that the flags name and to Fasti, one after
 // the other. It prints the rates of the writes and the times of queries. Fasti's answers must be Prometheus's.
 func TestPrometheusRates(t *testing.T) {
+	gotest.Slow(t)
 	if *seriesFlag == 0 {
 		t.Skip("make bench NAME=prometheus runs it")
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // claimed is how many messages a consumer of TestQueue takes at once.
@@ -23,6 +25,7 @@ const claimed = 20
 // messages; a tenth they leave to whoever finds it due again. With -bench-report the backlog
 // is a million messages, and it prints what a claim costs as time goes by.
 func TestQueue(t *testing.T) {
+	gotest.Slow(t)
 	_, _, systems := start(t)
 	backlog, clients, spans, span := 2000, 8, 2, 100*time.Millisecond
 	if *reportFlag {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The schema is the one that users of TimescaleDB have: a table of hosts, readings that refer to it,
@@ -85,6 +86,7 @@ func writeReadings(t *testing.T, hosts int, span time.Duration) string {
 // PostgreSQL's: from segments, with changes over them, and from new segments. With -bench-report
 // it measures three days of 100 hosts, and loading them.
 func TestReadings(t *testing.T) {
+	gotest.Slow(t)
 	hosts, span := 30, 3*time.Hour
 	if *reportFlag {
 		hosts, span = 100, 72*time.Hour

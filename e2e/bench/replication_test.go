@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestReplicationCost compares the latency of single-row statements on one node and with three and five
 // replicas. The servers take turns in short rounds, so that a slow phase of the machine affects all of them.
 func TestReplicationCost(t *testing.T) {
+	gotest.Slow(t)
 	if !*scaleFlag {
 		t.Skip("run by make bench NAME=scale")
 	}

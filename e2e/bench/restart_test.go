@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestRestart prints, with -bench-report, how long a server that is killed takes until it has answered with all its
 // rows and taken another: when the log has nearly as much to replay as it ever has, just before the store flushes.
 func TestRestart(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		return // e2e/recovery sees to what comes back
 	}

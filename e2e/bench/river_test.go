@@ -11,6 +11,8 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 	"github.com/riverqueue/river/rivermigrate"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 type idleJob struct{ N int }
@@ -75,6 +77,7 @@ func workRiverJobs(t *testing.T, dsn string, jobs int) (inserted, worked float64
 
 // TestRiverRate compares how fast the job queue River inserts and works jobs on both systems.
 func TestRiverRate(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("needs -bench-report; e2e/clients tests River")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var rollupRowsFlag = flag.Int("rollup-rows", 5_000_000, "how many readings TestRollup loads with -bench-report")
@@ -107,6 +108,7 @@ func compareDashboard(t *testing.T, s *system, when string, span time.Duration, 
 // also while a load appends. With -bench-report it prints how much faster they are, and how much
 // slower a load is for having the continuous aggregate.
 func TestRollup(t *testing.T) {
+	gotest.Slow(t)
 	l := &freshLoad{steps: 2000, batchSize: 100, copies: true}
 	var pairs int
 	var idleSpan, busySpan time.Duration

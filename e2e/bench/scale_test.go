@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var scaleFlag = flag.Bool("scale", false, "run TestScale and TestReplicationCost; the environment variable FLIGHTS names the csv.gz to load")
@@ -30,6 +31,7 @@ const (
 // single node. Six processes on one machine cannot be faster than one, so the test shows how the
 // work is shared and how many bytes travel, and not how long it takes.
 func TestScale(t *testing.T) {
+	gotest.Slow(t)
 	if !*scaleFlag {
 		t.Skip("run by make bench NAME=scale")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // dailyRows is the length of a daily series from 1900 to 2026.
@@ -49,6 +50,7 @@ func costOf(t *testing.T, s *system, server *fastitest.Server, times int, sql st
 // a table without options. The answers equal PostgreSQL's. With -bench-report it measures three
 // loads, with a DROP TABLE between them.
 func TestDailySeries(t *testing.T) {
+	gotest.Slow(t)
 	server, _, systems := start(t)
 	fasti, postgres := systems[0], systems[1]
 	rows, rounds, scans := 3000, 1, 1
@@ -97,6 +99,7 @@ func TestDailySeries(t *testing.T) {
 // TestTenTimesTheFlights compares scans of the flights with scans of ten copies of them, which follow
 // each other in time and so have ten times the slices. Each table has a server of its own.
 func TestTenTimesTheFlights(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("a measurement; run it with -bench-report")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -38,6 +39,7 @@ const timelineDays = 30
 // acknowledge them, and schedule as many new ones. They also cancel or move one message in a hundred. The
 // clock of those statements is simulated, so that the messages which fall due are old ones.
 func TestTimeline(t *testing.T) {
+	gotest.Slow(t)
 	if *timelineSizes == "" {
 		t.Skip("run by make bench NAME=timeline")
 	}

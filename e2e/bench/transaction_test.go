@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // accounts is how many accounts each connection of TestTransactions has for itself.
@@ -62,6 +63,7 @@ var transactions = []struct {
 // and counts afterwards what they have left. With -bench-report the systems take turns,
 // and it prints the median of how many are committed in a second, and what a commit costs a single connection.
 func TestTransactions(t *testing.T) {
+	gotest.Slow(t)
 	_, _, systems := start(t)
 	counts, span, rounds := []int{1, 8}, 100*time.Millisecond, 1
 	if *reportFlag {
@@ -119,6 +121,7 @@ func TestTransactions(t *testing.T) {
 // TestTPCB runs pgbench's TPC-B from 8 connections on both systems. Afterwards accounts,
 // tellers, branches and the history tell of the same money.
 func TestTPCB(t *testing.T) {
+	gotest.Slow(t)
 	_, _, systems := start(t)
 	scale, length := "1", []string{"-t", "20"} // transactions of each client
 	if *reportFlag {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -31,6 +32,7 @@ var (
 // TestWorkday measures how long the clients of a broker and a dashboard wait during an operator's chores.
 // The systems run one after the other, so that the background work of one does not delay the other.
 func TestWorkday(t *testing.T) {
+	gotest.Slow(t)
 	if !*workdayFlag {
 		t.Skip("run by make bench NAME=workday")
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var denseDays = flag.Int("dense-days", 10, "days of 2,880,000 rows that TestYearChanges loads")
@@ -62,6 +63,7 @@ func printRatios(t *testing.T, name string, figures, reference []float64) {
 
 // TestYearLayouts compares the same readings in the usual schemas with those in a table without a key.
 func TestYearLayouts(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("run with -bench-report")
 	}
@@ -93,6 +95,7 @@ func TestYearLayouts(t *testing.T) {
 // TestYearChanges loads a dense table within a memory budget, restarts the server, and compares the first
 // queries after small changes with those before.
 func TestYearChanges(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		t.Skip("run with -bench-report")
 	}

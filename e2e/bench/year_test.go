@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // yearStatements run on testdata/year.sql. $n stands for a number below 100,000. Their results have the
@@ -74,6 +75,7 @@ func measureYears(t *testing.T, days int) float64 {
 // TestYearStatements: short statements on merged tables give PostgreSQL's rows. With -bench-report the
 // tables have one year, and then three.
 func TestYearStatements(t *testing.T) {
+	gotest.Slow(t)
 	if !*reportFlag {
 		measureYears(t, 5)
 		return

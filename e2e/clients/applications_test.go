@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // startForApplication starts Fasti and returns its connection string. With -record it starts
@@ -26,6 +27,7 @@ func startForApplication(t *testing.T) string {
 // TestApplications runs programs that take an unchanged framework through its installation, its work
 // and its clean-up. Each program checks its own results.
 func TestApplications(t *testing.T) {
+	gotest.Slow(t)
 	for _, app := range []struct {
 		name, dir string
 		command   []string
@@ -41,6 +43,11 @@ func TestApplications(t *testing.T) {
 	} {
 		t.Run(app.name, func(t *testing.T) {
 			fastitest.Need(t, app.command[0])
+			if app.dir == "node" {
+				fastitest.NeedToSucceed(t, "test", "-d", "testdata/node/node_modules")
+			} else {
+				fastitest.NeedToSucceed(t, app.command[0], "-c", "import django")
+			}
 			server, err := pgconn.ParseConfig(startForApplication(t))
 			require.NoError(t, err)
 			// A program that misses a job or a notification would wait for ever.

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // schema is what the statements of testdata/catalog.sql look at.
@@ -111,6 +112,7 @@ func shapes(t *testing.T, dsn string) []string {
 // of each statement names the client it is from) and compares columns and errors
 // with those of PostgreSQL 15.
 func TestCatalogStatements(t *testing.T) {
+	gotest.Slow(t)
 	const path = "testdata/catalog.shapes"
 	if *record {
 		text := strings.Join(shapes(t, fastitest.StartPostgres(t)), "\n") + "\n"

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // psql runs a script and returns stdout and stderr as one.
@@ -53,6 +54,7 @@ const createFlights = "CREATE TABLE flights(ts timestamp, delay int, distance in
 // TestPsql is a newcomer's session: create, \copy, aggregate, join, explain, and
 // copy out what was copied in.
 func TestPsql(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--data", t.TempDir())
 	path := flightsCSV(t)
 	require.Equal(t, "COPY 100000", psql(t, s, createFlights+`
@@ -87,6 +89,7 @@ func TestPsql(t *testing.T) {
 // TestPgbench makes pgbench's tables and runs its transactions side by side: no update of
 // a balance is lost.
 func TestPgbench(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	for _, args := range []string{"-i -s 1", "-n -c 4 -t 20", "-n -c 4 -t 20 -M prepared -N", "-n -c 2 -t 20 -S"} {
 		out, err := fastitest.Command(t, "/usr/lib/postgresql/15/bin/pgbench", append(strings.Fields(args), s.DSN())...).CombinedOutput()
@@ -248,6 +251,7 @@ func TestCancel(t *testing.T) {
 // Other sessions end a statement, or a whole session that is busy or idle, with
 // PostgreSQL's errors; who lacks the role may not.
 func TestEndOthers(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c, other := s.Connect(t), s.Connect(t)
 	call := func(function string) (ok bool) {

@@ -19,11 +19,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestConnectionBurst opens many sockets before any of them logs in, as a pool does at its start.
 // Every one must be served.
 func TestConnectionBurst(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	config, err := pgconn.ParseConfig(s.DSN())
 	require.NoError(t, err)
@@ -45,6 +47,7 @@ func TestConnectionBurst(t *testing.T) {
 // Each is either served or told that there are too many, and the server keeps descriptors for
 // its own files.
 func TestFewFileDescriptors(t *testing.T) {
+	gotest.Slow(t)
 	const descriptors = 256
 	bin, err := fastitest.Binary()
 	require.NoError(t, err)
@@ -88,6 +91,7 @@ func TestFewFileDescriptors(t *testing.T) {
 // TestManyStatements sends one query string with 250,000 statements. The server must not hold the
 // syntax trees of all at once, and must still run none if the last one has a syntax error.
 func TestManyStatements(t *testing.T) {
+	gotest.Slow(t)
 	const statements = 250_000
 	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t).PgConn()
@@ -111,6 +115,7 @@ func TestManyStatements(t *testing.T) {
 // TestShutdownDuringWrites sends SIGTERM while clients insert rows. A client that is told FATAL
 // 57P01 (admin_shutdown) retries its write, so that write must not have been committed.
 func TestShutdownDuringWrites(t *testing.T) {
+	gotest.Slow(t)
 	const clients = 20
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)

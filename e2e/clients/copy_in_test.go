@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestCopyErrorLine: the line of a rejected row is right after many batches, too.
 func TestCopyErrorLine(t *testing.T) {
+	gotest.Slow(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE t (n int CHECK (n <> 9000), s text)")
 	require.NoError(t, err)
@@ -31,6 +33,7 @@ func TestCopyErrorLine(t *testing.T) {
 // A short COPY leaves the check of its keys to the commit. The error still names the first bad line,
 // in the text and the binary format, and no row is stored.
 func TestCopyDuplicateLine(t *testing.T) {
+	gotest.Slow(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE t (n int PRIMARY KEY) WITH (partitions = 1); INSERT INTO t VALUES (7), (8)")
 	require.NoError(t, err)

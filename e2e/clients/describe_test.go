@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestColumnSources compares the table and column that RowDescription gives for each result
 // column with PostgreSQL's. JDBC's metadata and updatable result sets depend on them.
 func TestColumnSources(t *testing.T) {
+	gotest.Slow(t)
 	ours := fastitest.Start(t, "--in-memory").Connect(t)
 	theirs, err := pgx.Connect(t.Context(), fastitest.StartPostgres(t))
 	require.NoError(t, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // lockedQueue is a case of TestDueRowsAfterLocks. Its statements call their table q.
@@ -26,6 +27,7 @@ func (q *lockedQueue) run(s dueSession, statements string) {
 // would skip it. However the row becomes free, the consumer must be notified again. The untouched
 // backlog in another bucket must not be repeated.
 func TestDueRowsAfterLocks(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--data", t.TempDir())
 	const (
 		lease = "UPDATE q SET at = now() + interval '1 hour' WHERE id = 1"

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // dueSession is a connection for the tests of due_column.
@@ -46,6 +47,7 @@ func (c dueSession) await(payloads ...string) map[string]time.Time {
 func timestampLiteral(at time.Time) string { return at.UTC().Format("'2006-01-02 15:04:05.000000Z'") }
 
 func TestDueRows(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--data", t.TempDir())
 	connect := func(t *testing.T) dueSession { return dueSession{server.Connect(t), t} }
 
@@ -195,6 +197,7 @@ func TestDueRows(t *testing.T) {
 
 // A table that becomes a queue after its index has been packed announces the rows that have no stored entries.
 func TestDueRowsOfPackedIndex(t *testing.T) {
+	gotest.Slow(t)
 	c := dueSession{fastitest.Start(t, "--in-memory").Connect(t), t}
 	c.do("CREATE TABLE q (id int, at timestamptz, bucket text) WITH (order_by = 'id')")
 	c.do("CREATE INDEX ON q (bucket, at)")

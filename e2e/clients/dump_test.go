@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // options are Fasti's of a table, which PostgreSQL does not know.
@@ -25,6 +26,7 @@ INSERT INTO keyed VALUES (1, now());
 // TestDump has pg_dump dump a node, and psql restore it in another one, in PostgreSQL, and
 // what PostgreSQL then dumps again in Fasti.
 func TestDump(t *testing.T) {
+	gotest.Slow(t)
 	start := func() string {
 		dsn := fastitest.Start(t, "--in-memory").DSN()
 		restore(t, dsn, "CREATE ROLE reader")
@@ -54,6 +56,7 @@ func TestDump(t *testing.T) {
 
 // The script of pg_dump --clean restores over a queue, although it drops the indexes of the table's options.
 func TestCleanDumpOfQueue(t *testing.T) {
+	gotest.Slow(t)
 	dsn := fastitest.Start(t, "--in-memory").DSN()
 	restore(t, dsn, `CREATE TABLE jobs (id int PRIMARY KEY, bucket int, at timestamptz) WITH (due_column = 'at', due_by = 'bucket', ttl_column = 'at');
 		CREATE INDEX ON jobs (bucket, at); INSERT INTO jobs VALUES (1, 1, 'infinity')`)
@@ -65,6 +68,7 @@ func TestCleanDumpOfQueue(t *testing.T) {
 
 // TestDumpRetention: a restore keeps the pause of a retention, and the unit in which it counts.
 func TestDumpRetention(t *testing.T) {
+	gotest.Slow(t)
 	first, second := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, `
 		CREATE TABLE paused (ts timestamptz) WITH (retention = '1 day');
@@ -101,6 +105,7 @@ GRANT SELECT ON daily TO PUBLIC;
 
 // TestDumpRollups: a dump restores continuous aggregates, also their rows that have outlived the source.
 func TestDumpRollups(t *testing.T) {
+	gotest.Slow(t)
 	ask := func(dsn, sql string) string {
 		return printed(t, "", "psql", "-XAt", "-v", "ON_ERROR_STOP=1", "-c", sql, dsn)
 	}
@@ -177,6 +182,7 @@ func lines(dump string) []string {
 // TestDumpRollupWithoutHistory: a restored continuous aggregate does not inherit a gc_ttl that its
 // source got later.
 func TestDumpRollupWithoutHistory(t *testing.T) {
+	gotest.Slow(t)
 	first, second := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, `
 		CREATE TABLE ticks (ts timestamptz);
@@ -189,6 +195,7 @@ func TestDumpRollupWithoutHistory(t *testing.T) {
 // TestDumpRollupOfAnotherOwner: a dump restores a continuous aggregate over one whose owner reads the
 // source by a privilege, although the dump grants that privilege later.
 func TestDumpRollupOfAnotherOwner(t *testing.T) {
+	gotest.Slow(t)
 	first, second := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, `
 		CREATE ROLE analyst;
@@ -203,6 +210,7 @@ func TestDumpRollupOfAnotherOwner(t *testing.T) {
 
 // A restored dump loses no old rows to its retention or to created_after, and its jobs wait for the session that loads it.
 func TestDumpKeepsOldRows(t *testing.T) {
+	gotest.Slow(t)
 	first, second := fastitest.Start(t, "--in-memory", "--hold-work", "all").DSN(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, `
 		CREATE TABLE old (ts timestamptz) WITH (retention = '1 day'); INSERT INTO old VALUES (now() - interval '3 days'), (now());

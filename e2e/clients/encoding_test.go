@@ -9,12 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/sql/value/charset"
 )
 
 // TestConversionTables compares our conversions with PostgreSQL's: every byte of the single-byte
 // encodings, and a sentence in each of the others.
 func TestConversionTables(t *testing.T) {
+	gotest.Slow(t)
 	pg, err := pgx.Connect(t.Context(), fastitest.StartPostgres(t))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, pg.Close(t.Context())) }()

@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The utility statements that hold a query take the parameters that a driver binds.
 func TestUtilityStatementsTakeParameters(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	run := func(sql string, args ...any) string {

@@ -9,12 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // EXPLAIN ANALYZE runs the statement and tells what each node did: the rows of a
 // known query, memory, what went to files when little may stay in memory, times
 // unless they are turned off; the same as a JSON document; and a write is done.
 func TestExplainAnalyze(t *testing.T) {
+	gotest.Slow(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	exec := func(sql string) {
 		_, err := c.Exec(t.Context(), sql)

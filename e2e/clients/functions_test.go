@@ -6,11 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestInlinedFunctions: a query that calls a simple SQL function gets the plan of the query that
 // spells out its body, so it prunes slices and uses indexes alike.
 func TestInlinedFunctions(t *testing.T) {
+	gotest.Slow(t)
 	dsn := fastitest.Start(t, "--in-memory").DSN()
 	restore(t, dsn, `
 		CREATE TABLE cpu (ts timestamptz NOT NULL, host text, usage int);

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A parameter hides from the planner how many rows a condition keeps. One plan must then be right for all
 // values, and quick for those that leave few rows.
 func TestPlansForUnknownValues(t *testing.T) {
+	gotest.Slow(t)
 	const rows, newest = 50_000, 16_000 // the users know only the newest events
 	c := fastitest.StartSuite(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), fmt.Sprintf(`

@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TimescaleDB's functions take a driver's parameters, and wait for other transactions as DDL does.
 func TestHypertableCalls(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--in-memory")
 	first, second, watcher := server.Connect(t), server.Connect(t), server.Connect(t)
 	exec := func(c *pgx.Conn, sql string, args ...any) {
@@ -55,6 +57,7 @@ func TestHypertableCalls(t *testing.T) {
 
 // The first or last rows by time are found without reading all of a wide slice.
 func TestEndsOfWideSlice(t *testing.T) {
+	gotest.Slow(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	lines := func(sql string) string {
 		rows, err := c.Query(t.Context(), sql, pgx.QueryExecModeSimpleProtocol)

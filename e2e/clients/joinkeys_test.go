@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A job queue completes thousands of jobs in one statement. That must not read its whole table.
 func TestJoinLooksUpThousandsOfKeys(t *testing.T) {
+	gotest.Slow(t)
 	conn := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := conn.Exec(t.Context(), `CREATE TABLE jobs (id int PRIMARY KEY, done bool);
 		INSERT INTO jobs SELECT generate_series(1, 40000), false; ANALYZE jobs`)

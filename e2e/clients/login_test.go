@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestLogin shows who may connect, and with which password, by logging in as roles of
@@ -99,6 +100,7 @@ func TestLogin(t *testing.T) {
 // takes it, by connecting with options for roles that the user is in, is not in, and that
 // do not exist. The outcomes are PostgreSQL's.
 func TestStartupRole(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	ctx := context.Background()
 	_, err := s.Connect(t).Exec(ctx, "CREATE ROLE cat; CREATE ROLE dog; CREATE ROLE keeper LOGIN IN ROLE cat")
@@ -133,6 +135,7 @@ func TestStartupRole(t *testing.T) {
 // of another of the same name, by making a superuser of the name that an open session
 // logged in with, and one that an open session has set.
 func TestRoleMadeAgain(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	ctx := context.Background()
 	admin := s.Connect(t)
@@ -178,6 +181,7 @@ func TestRoleMadeAgain(t *testing.T) {
 // TestUnusualPasswords sets passwords that SASLprep maps, normalizes or refuses, and logs in with
 // each through libpq.
 func TestUnusualPasswords(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	admin := s.Connect(t)
 	for i, password := range []string{
@@ -196,6 +200,7 @@ func TestUnusualPasswords(t *testing.T) {
 // TestHiddenFromOthers: a role sees neither the shards nor the sequence values of relations that
 // it may not read, and nobody sees the cluster's token in the command line.
 func TestHiddenFromOthers(t *testing.T) {
+	gotest.Slow(t)
 	const token = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 	s := fastitest.Start(t, "--in-memory", "--token", token)
 	c := s.Connect(t)

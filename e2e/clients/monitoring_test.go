@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // answers runs a script in psql and returns the rows of its queries, with | between columns.
@@ -23,6 +24,7 @@ func answers(t *testing.T, s *fastitest.Server, script string) string {
 }
 
 func TestStatementStatistics(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	conn := s.Connect(t)
 	run(t, conn, `CREATE EXTENSION pg_stat_statements; CREATE EXTENSION IF NOT EXISTS pg_stat_statements;
@@ -66,6 +68,7 @@ TABLE t|2|5`, answers(t, s, `SELECT query, calls, rows FROM pg_stat_statements
 }
 
 func TestRowAndTransactionCounters(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	answers(t, s, `CREATE TABLE parent (id int PRIMARY KEY, v int);
 		CREATE TABLE child (id int REFERENCES parent ON DELETE CASCADE);
@@ -97,6 +100,7 @@ func TestRowAndTransactionCounters(t *testing.T) {
 }
 
 func TestLog(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory", "--log-format", "json", "--log-min-duration-statement", "1h")
 	conn := s.Connect(t)
 	require.Equal(t, "1h", answers(t, s, "SHOW log_min_duration_statement"))
@@ -139,6 +143,7 @@ func TestLog(t *testing.T) {
 // TestPostgresExporter lets the real exporter scrape with its default collectors, as a role that
 // is no superuser.
 func TestPostgresExporter(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	answers(t, s, "CREATE ROLE exporter LOGIN IN ROLE pg_monitor; CREATE TABLE t AS SELECT generate_series(1, 7) AS n")
 	address := fastitest.FreeAddress(t)

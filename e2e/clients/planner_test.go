@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestJoinsDoNotCompareAllPairs runs joins of 100,000 rows with themselves. If one of them compared
 // all 10^10 pairs, it would reach the statement timeout on any machine.
 func TestJoinsDoNotCompareAllPairs(t *testing.T) {
+	gotest.Slow(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE TABLE n (i int, a int, b int);
 		INSERT INTO n SELECT i, i / 300, i % 300 FROM generate_series(0, 99999) i;
@@ -35,6 +37,7 @@ func TestJoinsDoNotCompareAllPairs(t *testing.T) {
 
 // TestStatistics follows the statistics from a sample to the estimates of EXPLAIN and to pg_class.
 func TestStatistics(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t) // it mostly waits for the background job
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	exec := func(sql string) {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestBackslash has psql describe a schema with \d and its like, and compares what
@@ -15,6 +16,7 @@ import (
 // protocol scripts: the input lines of a scenario are psql's, the first scenario
 // makes the schema.
 func TestBackslash(t *testing.T) {
+	gotest.Slow(t)
 	const path = "testdata/backslash.psql"
 	all, err := readScenarios(path)
 	require.NoError(t, err)

@@ -6,11 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestPythonDrivers runs programs that use asyncpg and psycopg 3, unchanged, and check their own
 // results. With -record it runs them against PostgreSQL instead, to confirm what they expect.
 func TestPythonDrivers(t *testing.T) {
+	gotest.Slow(t)
 	start := func(t *testing.T) string { return fastitest.Start(t, "--in-memory").DSN() }
 	if *record {
 		start = func(t *testing.T) string { return fastitest.StartPostgres(t) }
@@ -18,6 +20,7 @@ func TestPythonDrivers(t *testing.T) {
 	for _, driver := range []string{"asyncpg", "psycopg"} {
 		t.Run(driver, func(t *testing.T) {
 			// Debian's packages are for this interpreter, not for another one on the PATH.
+			fastitest.NeedToSucceed(t, "/usr/bin/python3", "-c", "import "+driver)
 			out, err := fastitest.Command(t, "/usr/bin/python3", "testdata/use_"+driver+".py", start(t)).CombinedOutput()
 			require.NoError(t, err, "%s\n(bash e2e/deps.sh installs the drivers)", out)
 			require.Equal(t, "ok\n", string(out))

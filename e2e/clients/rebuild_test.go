@@ -6,11 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // While DROP INDEX CONCURRENTLY and REINDEX CONCURRENTLY write entries, another session commits a change of
 // the table. Each build is then killed halfway, and ends by itself.
 func TestRebuildBesideWriters(t *testing.T) {
+	gotest.Slow(t)
 	for _, sql := range []string{"DROP INDEX CONCURRENTLY leases", "REINDEX INDEX CONCURRENTLY leases"} {
 		dir := t.TempDir()
 		server := fastitest.Start(t, "--data", dir)
@@ -52,6 +54,7 @@ func TestRebuildBesideWriters(t *testing.T) {
 // Every form of REINDEX gives just the indexes that it names a new OID, and so new entries. These are complete,
 // and the definitions stay.
 func TestReindex(t *testing.T) {
+	gotest.Slow(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
 	c := dueSession{server.Connect(t), t}

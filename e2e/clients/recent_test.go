@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // These features need COPY or a second session, which the logic tests lack.
@@ -48,6 +49,7 @@ func TestSessionFeatures(t *testing.T) {
 
 // Other sessions see the result of ANALYZE only after its transaction has committed.
 func TestUncommittedStatistics(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	writer, other := s.Connect(t), s.Connect(t)
 	for _, step := range [][3]string{

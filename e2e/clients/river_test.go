@@ -15,6 +15,8 @@ import (
 	"github.com/riverqueue/river/rivermigrate"
 	"github.com/riverqueue/river/rivertype"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 type riverArgs struct {
@@ -52,6 +54,7 @@ func (w riverErrors) Write(line []byte) (int, error) {
 
 // TestRiver takes the job queue River through its migrations, works jobs, and migrates down again.
 func TestRiver(t *testing.T) {
+	gotest.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	pool, err := pgxpool.New(ctx, startForApplication(t))

@@ -16,16 +16,15 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
 )
 
-// startNode starts a node in this process, so that the race detector sees it. Its
-// Close fails when something of a statement is left: an iterator, a snapshot.
+// startNode starts a node in this process, so that the race detector sees it: make test-all repeats the
+// tests of this file with it. Close fails when something of a statement is left: an iterator, a snapshot.
 func startNode(t *testing.T) *node.Node {
 	t.Helper()
-	fastitest.RepeatWithRace(t)
 	c := config.Default()
 	c.Memory, c.SQL, c.HTTP, c.RPC, c.Cache = true, "127.0.0.1:0", "", "", 64<<20
 	n, err := node.Start(t.Context(), node.Options{Config: c})
@@ -63,6 +62,7 @@ func code(t *testing.T, c *pgx.Conn, sql string) string {
 // TestIdle: a client that is silent for too long hears why its connection ends, in a block, in
 // a failed one and outside; not while a statement runs, nor when it has spoken in time.
 func TestIdle(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	for _, c := range []struct{ sql, code, message string }{
 		{"SET idle_in_transaction_session_timeout = 50; BEGIN", "25P03", "terminating connection due to idle-in-transaction timeout"},
@@ -95,6 +95,7 @@ func TestIdle(t *testing.T) {
 // protocols and inside EXECUTE and COPY, leave nothing open; the node says so when it
 // closes.
 func TestFailedStatements(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	c := connect(t, n)
 	run(t, c, "CREATE TABLE f (a int8 PRIMARY KEY, t text); INSERT INTO f SELECT g, repeat('x', 50) FROM generate_series(1, 20000) g")
@@ -144,6 +145,7 @@ func ready(t *testing.T, f *pgproto3.Frontend) (rows []string, failed *pgproto3.
 // of its own snapshot, and what its transaction had written before it, whatever is
 // written meanwhile, here and elsewhere; several portals at once.
 func TestSuspendedPortals(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	c := connect(t, n)
 	const rows = 30000
@@ -209,6 +211,7 @@ func TestSuspendedPortals(t *testing.T) {
 // counted once; a string that also changes a setting is not run again, and its
 // setting lives or dies with it.
 func TestConflicts(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	c := connect(t, n)
 	run(t, c, "CREATE TABLE n (a int8 PRIMARY KEY, v int8); INSERT INTO n VALUES (1, 0)")
@@ -258,6 +261,7 @@ func TestConflicts(t *testing.T) {
 // TestFailedCommit: a COMMIT that fails answers the error, ends the block and undoes
 // its settings, as a Sync does for an implicit transaction.
 func TestFailedCommit(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	a, b := connect(t, n), connect(t, n)
 	run(t, a, "CREATE TABLE k (a int8 PRIMARY KEY, v int8); INSERT INTO k VALUES (1, 0)")
@@ -282,6 +286,7 @@ func TestFailedCommit(t *testing.T) {
 // the order that the index would give, also by a statement that others have planned with
 // it, and sees its snapshot.
 func TestNewerIndex(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	a, b := connect(t, n), connect(t, n)
 	run(t, a, "CREATE TABLE m (id int8 PRIMARY KEY, due int8); INSERT INTO m SELECT g, 100 - g FROM generate_series(1, 100) g")
@@ -304,6 +309,7 @@ func TestNewerIndex(t *testing.T) {
 // TestHungUp: clients that vanish in the middle of a result, of a COPY and of a block
 // leave nothing behind: their transactions end and their locks with them.
 func TestHungUp(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	c := connect(t, n)
 	run(t, c, "CREATE TABLE h (a int8 PRIMARY KEY, t text); INSERT INTO h SELECT g, repeat('x', 1000) FROM generate_series(1, 20000) g")
@@ -327,6 +333,7 @@ func TestHungUp(t *testing.T) {
 // pipelines, cost the server no memory beyond their buffers; when they go, all of it
 // ends.
 func TestNeverReads(t *testing.T) {
+	gotest.Slow(t)
 	n := startNode(t)
 	heap := func() uint64 {
 		runtime.GC()

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // transfer runs fasti import and fasti export against one server, in a directory of its own.
@@ -95,6 +96,7 @@ func (x transfer) columns(table string) string {
 }
 
 func TestImportForms(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t)
 	files := []string{
 		x.file("clean.csv", "time,city_name,temp\n2024-01-31 10:00:00+00,Zürich,1234.5\n2024-02-01 00:00:00+00,,-3\n"),
@@ -133,6 +135,7 @@ func TestImportForms(t *testing.T) {
 
 // TestImportCountsOmissions checks the summary over several files, and that their currencies must agree.
 func TestImportCountsOmissions(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t)
 	x.sql("CREATE TABLE t (site text, price numeric)")
 	report := x.file("a.csv", "Prices\n\nsite,price,more\nx,$1,a\ny,$2,\nTotal,$3,\n\nSource: the shop\n")
@@ -145,6 +148,7 @@ func TestImportCountsOmissions(t *testing.T) {
 
 // TestImportExplainsTimes checks the choice of the time column, and the notes about times.
 func TestImportExplainsTimes(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t)
 	out := x.run("import", "--table", "a", x.file("a.csv", "_start,_time\n2024-01-01T00:00Z,202401310930\n"))
 	require.Contains(t, out, `the time column is "_time"`)
@@ -167,6 +171,7 @@ func TestImportExplainsTimes(t *testing.T) {
 
 // TestImportNames loads names that collide, and names that only folders have.
 func TestImportNames(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t)
 	x.run("import", "--table", "a", x.file("1.jsonl", `{"T":1,"t":2,"xmin":3}`), x.file("2.jsonl", `{"t":20,"T":10}`), x.file("3.jsonl", `{"t":200}`))
 	x.run("import", "--table", "a", x.file("4.csv", "xmin\n30\n"))
@@ -183,6 +188,7 @@ func TestImportNames(t *testing.T) {
 
 // TestLateRows: a row far behind the sample changes the types as it would in the first line.
 func TestLateRows(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t)
 	head := "id,zip,v,day\n" + strings.Repeat("1,10115,2,03.04.2024\n", 30_000)
 	x.run("import", "--table", "widened", x.file("a.csv", head+"9223372036854775808,01067,0.5,04.13.2024 10:00\n"))
@@ -200,6 +206,7 @@ func TestLateRows(t *testing.T) {
 }
 
 func TestImportAboveTransactionLimit(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t, "--max-txn-bytes", "16MiB")
 	var rows strings.Builder
 	for i := range 2000 {
@@ -222,6 +229,7 @@ func TestImportAboveTransactionLimit(t *testing.T) {
 
 // TestInterruptedTransfer stops each command while it waits for the server.
 func TestInterruptedTransfer(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t)
 	interrupt := func(args ...string) string {
 		cmd := x.command(args...)
@@ -249,6 +257,7 @@ func TestInterruptedTransfer(t *testing.T) {
 }
 
 func TestExportRoundTrip(t *testing.T) {
+	gotest.Slow(t)
 	x := newTransfer(t)
 	x.sql(`CREATE TABLE source (s text, "B" bool, i2 int2, i4 int4, i8 int8, f4 float4, f8 float8, n numeric, price numeric(30,2), raw bytea, u uuid, d date,
 		at time, ts timestamp, tz timestamptz, span interval, j jsonb, list text[], addr inet, "=v" varchar(9))`)

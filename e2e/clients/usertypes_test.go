@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // userTypes is a schema whose names sort against its dependencies, so pg_dump must follow pg_depend.
@@ -32,6 +33,7 @@ COMMENT ON COLUMN x_item.n IS 'how many';
 // TestUserTypesDump carries composite types and domains to PostgreSQL and back with pg_dump, and
 // compares what psql shows on the way.
 func TestUserTypesDump(t *testing.T) {
+	gotest.Slow(t)
 	first, second, postgres := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN(), fastitest.StartPostgres(t)
 	restore(t, first, userTypes)
 	restore(t, postgres, "CREATE ROLE fasti SUPERUSER;"+dump(t, first))
@@ -48,6 +50,7 @@ func TestUserTypesDump(t *testing.T) {
 // TestUserTypesInDriver sends and receives rows in the binary format, and checks that parameters and
 // COPY cannot bypass a domain.
 func TestUserTypesInDriver(t *testing.T) {
+	gotest.Slow(t)
 	ctx, dsn := t.Context(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, dsn, userTypes)
 	conn, err := pgx.Connect(ctx, dsn)
@@ -95,6 +98,7 @@ func oidOf(t *testing.T, conn *pgx.Conn, typ string) (oid uint32) {
 
 // TestDomainPlans checks that tables with domains get the plans of tables with their base types.
 func TestDomainPlans(t *testing.T) {
+	gotest.Slow(t)
 	dsn := fastitest.Start(t, "--in-memory").DSN()
 	plans := func(instant, label string) string {
 		script := strings.NewReplacer("INSTANT", instant, "LABEL", label).Replace(`

@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestGatewayTakesOverItsAddress kills a gateway, and starts one at its address with or without a new
 // directory. None of them needs --replace, and none leaves a predecessor behind.
 func TestGatewayTakesOverItsAddress(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{})
 	address := fastitest.FreeAddress(t)

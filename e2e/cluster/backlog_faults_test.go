@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // largeBacklog is the number of messages that take ten times the cache of a smallNode.
@@ -84,6 +85,7 @@ func (s *scheduler) work(ctx context.Context, conn *pgx.Conn) (idle bool, err er
 // Messages of a backlog of ten times the cache fall due by the real clock, while nodes are killed and frozen and the
 // queue moves between groups. No message is early, lost, or brought back after its acknowledgement or cancellation.
 func TestBacklogUnderFaults(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	for _, nodes := range []int{1, 3} {
 		t.Run(strconv.Itoa(nodes), func(t *testing.T) {

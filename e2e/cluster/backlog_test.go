@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var smallNode = fastitest.NodeSpec{Args: []string{"--cache", "8MiB"}}
@@ -15,6 +16,7 @@ var smallNode = fastitest.NodeSpec{Args: []string{"--cache", "8MiB"}}
 // A queue that has outgrown the cache delivers each message once, in order and as it was
 // last written, also after a move to another group and after the loss of its leader.
 func TestBacklogBeyondTheCache(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, smallNode, smallNode, smallNode)
 	conn := c.Connect(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var crowdFlag = flag.Duration("crowd", 0, "run TestCrowdUnderKill for this long")
@@ -21,6 +22,7 @@ var crowdFlag = flag.Duration("crowd", 0, "run TestCrowdUnderKill for this long"
 // In a transaction or a function, the leader searches and locks for a consumer on another node. The locks are
 // that consumer's own, and follow its savepoints.
 func TestLeaseInTransaction(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	s := connectAll(t, c)
@@ -66,6 +68,7 @@ func TestLeaseInTransaction(t *testing.T) {
 // A thousand consumers come, go, cancel and time out in waves, while nodes are killed. No message is lost, held
 // twice or left due, and a few steady consumers have their rate back five seconds after each wave.
 func TestCrowdUnderKill(t *testing.T) {
+	gotest.Slow(t)
 	if *crowdFlag == 0 {
 		t.Skip("run by make crowd-storm")
 	}

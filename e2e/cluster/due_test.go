@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestDueRowsSurviveTheirLeader kills the node whose timer waits for rows. A listener on another node
 // must hear of each of them, and of none before its time. Its connection outlives the manager.
 func TestDueRowsSurviveTheirLeader(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const rows = 30
 	c := fastitest.StartCluster(t)

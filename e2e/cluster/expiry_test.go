@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Rows expire for the clients of all nodes, also in plans that run on other nodes. Of producers on
 // different nodes one gets an expired key, and a new manager takes over the removal.
 func TestExpiry(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))

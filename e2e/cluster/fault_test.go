@@ -16,11 +16,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/live"
 )
 
 // While a third node sees both ends of a cut link, writes that open a slice go on at all three nodes.
 func TestFaultCutLink(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	for _, link := range [][2]int{{0, 1}, {0, 2}, {1, 2}} {
 		t.Run(fmt.Sprintf("nodes %d and %d", link[0]+1, link[1]+1), func(t *testing.T) {
@@ -67,6 +69,7 @@ func TestFaultCutLink(t *testing.T) {
 // The connections to the other nodes keep working while the manager is frozen beyond its lease, and
 // after it wakes up. It also leads etcd, so it then believes that all leases have expired.
 func TestFaultFrozenManager(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	w := startWorkload(t, fastitest.StartCluster(t), 100*time.Millisecond)
 	defer w.stop()
@@ -116,6 +119,7 @@ func inNetworkNamespace(t *testing.T, address string) bool {
 
 // --insecure opens only the node that has the flag, even if that node is the manager.
 func TestFaultInsecureNode(t *testing.T) {
+	gotest.Slow(t)
 	// Clients on a loopback address are always trusted, so this client needs another one.
 	const remote = "192.0.2.1"
 	if !inNetworkNamespace(t, remote) {

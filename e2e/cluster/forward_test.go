@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const forwardedMetric = "fasti_forwarded_statements_total"
@@ -33,6 +34,7 @@ const jobLibrary = `CREATE TABLE totals (queue int PRIMARY KEY, n int); INSERT I
 
 // TestForwarding runs statements through a follower and through a gateway. The manager runs them, and no client can tell.
 func TestForwarding(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
 	fastitest.AwaitLeaders(t, c.DSN(), 3)
@@ -207,6 +209,7 @@ func (x forwarder) waitsAndCancels() {
 // timeouts. Connections without advisory locks last. A job exists exactly if its client has heard so, or has heard
 // that this is unknown.
 func TestForwardingUnderKill(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
 	fastitest.AwaitLeaders(t, c.DSN(), 3)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // readingRows is the size of the table of TestFragments: one row every 15 s for about 31 days.
@@ -82,6 +83,7 @@ func awaitFragments(t *testing.T, n *fastitest.ClusterNode, want float64) {
 
 // TestFragments shares one cluster among its parts, because starting it takes most of the time.
 func TestFragments(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := &fragmentCluster{Cluster: fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)}
 	c.gateway = c.Nodes[3]

@@ -9,10 +9,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Of two tables that often commit together, the smaller one moves to the other, and no commit is lost meanwhile.
 func TestGrowthGathersTables(t *testing.T) {
+	gotest.Slow(t)
 	if !*fullGrowth {
 		t.Skip("needs a steady rate of writes; make cluster-growth runs it")
 	}

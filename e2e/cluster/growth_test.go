@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var fullGrowth = flag.Bool("growth", false, "run TestGrowth with 100 queues and a year of slices and check its pauses, and run TestGrowthByLoad")
@@ -59,6 +60,7 @@ func (c client) awaitTrue(sql string) {
 // TestGrowth fills queues and slices on one node, and adds four nodes while a client writes. In the end
 // no node leads more than 30 % of the slices' rows, and the queues, which are small, are still together.
 func TestGrowth(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	queues, messages, days := 20, 500, 80
 	if *fullGrowth {
@@ -116,6 +118,7 @@ func TestGrowth(t *testing.T) {
 // TestGrowthByLoad fills the manager's only core with the writes of six tiny tables. Some of them leave, and
 // return when the load is over.
 func TestGrowthByLoad(t *testing.T) {
+	gotest.Slow(t)
 	if !*fullGrowth {
 		t.Skip("needs an idle machine; make cluster-growth runs it")
 	}
@@ -142,6 +145,7 @@ func TestGrowthByLoad(t *testing.T) {
 
 // A small table that is elsewhere returns to the others, which follow a new manager.
 func TestSmallTablesGather(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	first := c.Manager(t)

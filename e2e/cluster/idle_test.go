@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var topicsFlag = flag.Int("topics", 0, "how many tables TestIdleTopicsCost creates")
@@ -18,6 +19,7 @@ var topicsFlag = flag.Int("topics", 0, "how many tables TestIdleTopicsCost creat
 // TestIdleTopicsCost prints the CPU time of three idle nodes, first without tables and then with many
 // that have a due_column, a ttl_column and a listener. Every fifth has a row for tomorrow.
 func TestIdleTopicsCost(t *testing.T) {
+	gotest.Slow(t)
 	if *topicsFlag == 0 {
 		t.Skip("a measurement; make bench NAME=idle-topics runs it")
 	}

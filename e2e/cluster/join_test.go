@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // deployment starts nodes as a service file does: all with the same --join list and token.
@@ -52,6 +53,7 @@ func awaitLog(t *testing.T, s *fastitest.Server, text string) {
 // Nodes with the same --join list wait for fasti init and then join at the same time. The first
 // node does not found a second cluster when it comes back with an empty disk.
 func TestInit(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	d := newDeployment(t, 3)
 	nodes := []*fastitest.Server{d.launch(0), d.launch(1)}
@@ -108,6 +110,7 @@ func TestWrongToken(t *testing.T) {
 
 // Nodes reach each other directly, whatever proxy the environment names.
 func TestProxyIsIgnored(t *testing.T) {
+	gotest.Slow(t)
 	_, err := fastitest.Binary() // building it may need the real proxy
 	require.NoError(t, err)
 	// Go never sends requests for "localhost" or a loopback address to a proxy, but it does send

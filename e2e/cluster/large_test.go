@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -40,6 +41,7 @@ func largeScaled(n float64) int64 { return int64(n * *largeScale) }
 // restarted, changed in bulk, backed up and replaced. A missed limit fails the test, but lets it go on,
 // so that one run gives the figures of all phases.
 func TestLargeDatabase(t *testing.T) {
+	gotest.Slow(t)
 	if *largeScale <= 0 {
 		t.Skip("run it with make large-data")
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var leasesFlag = flag.Bool("leases", false, "run TestLeasesUnderKill with 500 workers, and kill every node twice")
@@ -255,6 +256,7 @@ func (b *broker) work(messages int) {
 //
 // The target "make leases" runs it with 500 workers, and a backlog of ten times the cache.
 func TestLeasesUnderKill(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	workers, messages, kills, backlog, node := 24, 600, 1, 0, fastitest.NodeSpec{}
 	if *leasesFlag {
@@ -307,6 +309,7 @@ func (b *broker) checkLeases() {
 // A lease through a gateway needs a few requests for each group, however many rows it takes and
 // however many rows another transaction holds.
 func TestLeaseRequests(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	gateway := c.Nodes[1]

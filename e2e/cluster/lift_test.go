@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/cluster"
 )
 
@@ -22,6 +23,7 @@ var lowestLevel = fmt.Sprint(cluster.MinLevel, " false")
 
 // Two nodes of each old cluster serve all its data without the third. The level stays at the floor until that is back.
 func TestUpgradeWithNodeMissing(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	for fixture, addressFormat := range map[string]string{
 		format1: "127.83.1.%d:7433", level6: "127.83.6.%d:21099", level8: "127.83.8.%d:22999",
@@ -45,6 +47,7 @@ func TestUpgradeWithNodeMissing(t *testing.T) {
 
 // A node of this release waits beside the running nodes of a cluster of level 13, says why, and leaves the level alone.
 func TestStartBesideOldNodes(t *testing.T) {
+	gotest.Slow(t)
 	if *releaseBelowFloor == "" {
 		t.Skip("needs a release of level 13; run by make lift")
 	}

@@ -14,10 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The script of make cluster prints a connection string that works, and stops all nodes on Ctrl-C.
 func TestLocalCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	bin, err := fastitest.Binary()
 	require.NoError(t, err)

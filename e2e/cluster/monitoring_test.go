@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestMonitoring uses one cluster for all its steps, because a cluster takes long to start.
 func TestMonitoring(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes)) // a leader that moves would end the lock waits

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // freeGroup selects a group that has no rows of a table.
@@ -34,6 +35,7 @@ func (c client) requireFailure(state, sql string) {
 
 // A small table moves by itself to the table that begins to refer to it, and the foreign key holds afterwards.
 func TestReferencedTableFollows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	a := client{t, c.Nodes[1].Connect(t)}
@@ -58,6 +60,7 @@ func TestReferencedTableFollows(t *testing.T) {
 
 // TestMoveShards moves shards on request, under each feature that knows where rows are stored.
 func TestMoveShards(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	run := func(name string, test func(t *testing.T, a, b client)) {
@@ -232,6 +235,7 @@ func TestMoveShards(t *testing.T) {
 // A recovery meets metadata and groups from different sides of a move. The node whose directory is
 // old has missed the whole move, and is the only one that stores the metadata.
 func TestFaultRecoverAcrossMove(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "meta"}, fastitest.NodeSpec{Roles: "meta"},
 		fastitest.NodeSpec{Roles: "data"}, fastitest.NodeSpec{Roles: "data"})

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // nodeCommand runs fasti node through one node, and requires it to succeed.
@@ -32,6 +33,7 @@ func readiness(t *testing.T, n *fastitest.ClusterNode) int {
 
 // A drained node leads nothing and refuses new clients, but keeps the clients that it has.
 func TestDrain(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{Zone: "rack a"}, fastitest.NodeSpec{}, fastitest.NodeSpec{})
 	first := c.Nodes[0]
@@ -71,6 +73,7 @@ func startWithSpare(t *testing.T, spec fastitest.NodeSpec) *fastitest.Cluster {
 
 // A decommissioned node hands its replicas and its vote to a spare node, stops, and stays out.
 func TestDecommission(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := startWithSpare(t, fastitest.NodeSpec{})
 	first, gateway := c.Nodes[0], c.Add(t, fastitest.NodeSpec{Roles: "gateway"})
@@ -106,6 +109,7 @@ func TestDecommission(t *testing.T) {
 
 // A spare takes the vote of a node that stays frozen. That node goes on as a client when it wakes up.
 func TestLostVoter(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := startWithSpare(t, fastitest.NodeSpec{Args: []string{"--repair-after", "3s"}})
 	frozen, spare := c.Nodes[0], c.Nodes[3]

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func (c client) nextNotification() (*pgconn.Notification, error) {
@@ -55,6 +56,7 @@ func requireDisconnected(t *testing.T, listeners []client) {
 }
 
 func TestNotifications(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	m := c.Manager(t)
@@ -84,6 +86,7 @@ func TestNotifications(t *testing.T) {
 
 // A node that dies or freezes says nothing, so the others must find out that notifications may be lost.
 func TestFaultNotifications(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
 	data, gateway := c.Nodes[:3], c.Nodes[3]

@@ -14,11 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Five nodes join zone by zone, so that zone a begins with two of the three voters. Each zone is then
 // lost in turn, and the others go on reading and writing in all groups.
 func TestFaultLostZone(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	zones := []string{"a", "a", "b", "b", "c"}
 	c, byID := &fastitest.Cluster{}, map[int]string{}
@@ -49,6 +51,7 @@ func TestFaultLostZone(t *testing.T) {
 // Two of five nodes are killed during two-phase commits across all groups. The tables that those
 // commits do not write keep working wherever their group has a majority, and so do the system views.
 func TestFaultLostGroups(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	c := fastitest.StartNodes(t, make([]fastitest.NodeSpec, 5)...)
 	awaitBalanced(t, c.DSN(), map[int]string{1: "", 2: "", 3: "", 4: "", 5: ""})
@@ -94,6 +97,7 @@ func TestFaultLostGroups(t *testing.T) {
 
 // A node that starts from an old copy of its directory exits, and tells the operator what to do.
 func TestFaultOldDirectory(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	c := fastitest.StartCluster(t)
 	n, old := c.Nodes[2], filepath.Join(t.TempDir(), "old")

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // isAllAtHome tells whether all shards are in one group, which the manager leads.
@@ -92,6 +93,7 @@ func healthz(t require.TestingT, n *fastitest.ClusterNode) string {
 
 // TestPlacement runs five data nodes in three zones and a gateway.
 func TestPlacement(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	zones := map[int]string{1: "a", 2: "b", 3: "c", 4: "a", 5: "b"}
 	var specs []fastitest.NodeSpec

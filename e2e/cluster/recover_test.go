@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
@@ -126,6 +127,7 @@ func killRecoverAt(t *testing.T, dir, progress string) {
 // One node of three survives a crash under load. It was needed for every majority, so it has all
 // acknowledged writes, although it does not know that the last ones are committed.
 func TestRecoverOneOfThree(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	survivor, oldCluster := c.Nodes[2], c.Nodes[2].ClusterID
@@ -198,6 +200,7 @@ func TestRecoverOneOfThree(t *testing.T) {
 
 // The second node of two has no vote anywhere, but a copy of everything.
 func TestRecoverLearner(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	first, second, gateway := c.Nodes[0], c.Nodes[1], c.Nodes[2]
@@ -240,6 +243,7 @@ func TestRecoverLearner(t *testing.T) {
 
 // No node of five has all groups. Node 2 stops early, so its metadata and replicas are old.
 func TestRecoverFromSeveral(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	both, dataOnly := fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "data"}
 	c := fastitest.StartNodes(t, both, both, both, dataOnly, dataOnly)
@@ -320,6 +324,7 @@ func TestRecoverFromSeveral(t *testing.T) {
 
 // The recovery takes one node of a cluster of any level, and leaves it at a level that this release supports.
 func TestRecoverOldCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	for _, fixture := range []string{level6, level8, release13} {
 		dir := filepath.Join(unpack(t, fixture, "cluster.tar.gz"), "node1")

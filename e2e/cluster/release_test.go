@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/node/peer"
 )
 
@@ -55,27 +56,99 @@ var (
 	level15 = release{release15, "127.83.17.%d:18999", requireRelease14Works, true}
 )
 
-func TestRelease10Node(t *testing.T)    { level10.testNode(t) }
-func TestRelease10Cluster(t *testing.T) { level10.testCluster(t) }
-func TestRelease10Backups(t *testing.T) { level10.testBackups(t) }
-func TestRelease11Node(t *testing.T)    { level11.testNode(t) }
-func TestRelease11Cluster(t *testing.T) { level11.testCluster(t) }
-func TestRelease11Backups(t *testing.T) { level11.testBackups(t) }
-func TestRelease12Node(t *testing.T)    { level12.testNode(t) }
-func TestRelease12Cluster(t *testing.T) { level12.testCluster(t) }
-func TestRelease12Backups(t *testing.T) { level12.testBackups(t) }
-func TestRelease13Node(t *testing.T)    { level13.testNode(t) }
-func TestRelease13Cluster(t *testing.T) { level13.testCluster(t) }
-func TestRelease13Backups(t *testing.T) { level13.testBackups(t) }
-func TestRelease14Node(t *testing.T)    { level14.testNode(t) }
-func TestRelease14Cluster(t *testing.T) { level14.testCluster(t) }
-func TestRelease14Backups(t *testing.T) { level14.testBackups(t) }
-func TestRelease15Node(t *testing.T)    { level15.testNode(t) }
-func TestRelease15Cluster(t *testing.T) { level15.testCluster(t) }
-func TestRelease15Backups(t *testing.T) { level15.testBackups(t) }
+func TestRelease10Node(t *testing.T) {
+	gotest.Slow(t)
+	level10.testNode(t)
+}
+
+func TestRelease10Cluster(t *testing.T) {
+	gotest.Slow(t)
+	level10.testCluster(t)
+}
+
+func TestRelease10Backups(t *testing.T) {
+	gotest.Slow(t)
+	level10.testBackups(t)
+}
+
+func TestRelease11Node(t *testing.T) {
+	gotest.Slow(t)
+	level11.testNode(t)
+}
+
+func TestRelease11Cluster(t *testing.T) {
+	gotest.Slow(t)
+	level11.testCluster(t)
+}
+
+func TestRelease11Backups(t *testing.T) {
+	gotest.Slow(t)
+	level11.testBackups(t)
+}
+
+func TestRelease12Node(t *testing.T) {
+	gotest.Slow(t)
+	level12.testNode(t)
+}
+
+func TestRelease12Cluster(t *testing.T) {
+	gotest.Slow(t)
+	level12.testCluster(t)
+}
+
+func TestRelease12Backups(t *testing.T) {
+	gotest.Slow(t)
+	level12.testBackups(t)
+}
+
+func TestRelease13Node(t *testing.T) {
+	gotest.Slow(t)
+	level13.testNode(t)
+}
+
+func TestRelease13Cluster(t *testing.T) {
+	gotest.Slow(t)
+	level13.testCluster(t)
+}
+
+func TestRelease13Backups(t *testing.T) {
+	gotest.Slow(t)
+	level13.testBackups(t)
+}
+
+func TestRelease14Node(t *testing.T) {
+	gotest.Slow(t)
+	level14.testNode(t)
+}
+
+func TestRelease14Cluster(t *testing.T) {
+	gotest.Slow(t)
+	level14.testCluster(t)
+}
+
+func TestRelease14Backups(t *testing.T) {
+	gotest.Slow(t)
+	level14.testBackups(t)
+}
+
+func TestRelease15Node(t *testing.T) {
+	gotest.Slow(t)
+	level15.testNode(t)
+}
+
+func TestRelease15Cluster(t *testing.T) {
+	gotest.Slow(t)
+	level15.testCluster(t)
+}
+
+func TestRelease15Backups(t *testing.T) {
+	gotest.Slow(t)
+	level15.testBackups(t)
+}
 
 // A table that the release of level 13 has kept comes back, and the repaired due indexes pass fasti check.
 func TestRelease13Repairs(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, release13, "single.tar.gz"), "single")
 	s := fastitest.Start(t, "--data", dir)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/cluster"
 )
 
@@ -29,6 +30,7 @@ const feedDigest = `SELECT count(*) || ' ' || md5(string_agg(m, '' ORDER BY m)) 
 // Under load, the nodes go one at a time from the previous release to this one with --hold-level, back, and
 // then forward for good. No acknowledged write is lost, and the tables equal those of a server that never restarts.
 func TestRollBack(t *testing.T) {
+	gotest.Slow(t)
 	if *previousRelease == "" {
 		t.Skip("needs the previous release; run by make rollback")
 	}
@@ -74,6 +76,7 @@ func TestRollBack(t *testing.T) {
 
 // A store that this release has founded with --hold-level can go to the previous release too.
 func TestRollBackNewStore(t *testing.T) {
+	gotest.Slow(t)
 	if *previousRelease == "" {
 		t.Skip("needs the previous release; run by make rollback")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/node/datadir"
 	"github.com/dejaq/fasti/server/node/peer"
 )
@@ -50,6 +51,7 @@ func dialWith(t *testing.T, n *fastitest.ClusterNode, token, protocol string) (n
 
 // Clients see no error during a rotation, and afterwards the old token is worthless.
 func TestRotateSecret(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	w := startWorkload(t, c, 20*time.Millisecond)
@@ -119,6 +121,7 @@ func sendStep(t *testing.T, n *fastitest.ClusterNode, config *tls.Config, step s
 // An interrupted rotation is finished by repeating it. A node that is down meanwhile returns by itself
 // if it has received the new secret, and otherwise with the new token.
 func TestInterruptedRotation(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	spec := fastitest.NodeSpec{Args: []string{"--repair-after", "2s"}} // marks a node down sooner
 	c := fastitest.StartNodes(t, spec, spec, spec)

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // client is a connection to one node, whose errors fail the test.
@@ -91,6 +92,7 @@ func requireState(t *testing.T, state string, err error) {
 // Sessions on different nodes see and affect each other as on one server. The fourth node is a
 // gateway, so it has no replica of any group.
 func TestSessions(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
 	fastitest.AwaitLeaders(t, c.DSN(), 3) // a leader that moves would fail open transactions

@@ -6,10 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The sizes of indexes add up and have the right proportions, in memory and in files, on every node.
 func TestIndexSizes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	specs := append(make([]fastitest.NodeSpec, max(fastitest.SuiteNodes(), 1)), fastitest.NodeSpec{Roles: "gateway"})
 	nodes := connectAll(t, fastitest.StartNodes(t, specs...))

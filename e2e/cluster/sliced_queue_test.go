@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A consumer works off a queue that is sliced by its due time, and empties a slice with each lease. It gets
 // every message exactly once, although nodes are killed while those slices are in their memory.
 func TestSlicedQueueCatchesUp(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const messages, buckets, batch = 12_000, 4, 100
 	c := fastitest.StartCluster(t)

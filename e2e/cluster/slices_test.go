@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -18,6 +19,7 @@ var (
 // TestManySlicesCost prints the peak memory of a data node whose tables have one row in each default
 // slice and are then scanned and written again, and that of a gateway which joins afterwards.
 func TestManySlicesCost(t *testing.T) {
+	gotest.Slow(t)
 	if *sliceTables == 0 {
 		t.Skip("a measurement; make bench NAME=many-slices runs it")
 	}

@@ -6,10 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Each node shows and resets the statistics of all nodes.
 func TestStatisticsOfAllNodes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	nodes := connectAll(t, fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"}))
 	nodes[0].run("CREATE TABLE t (id int)")

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/live"
 )
 
@@ -179,6 +180,7 @@ func (w *workload) followLogs() func() string {
 // Consumers that never poll must get every message of a queue. No acknowledged write may be lost or
 // doubled, no read may be stale, and connections to untouched nodes must stay open.
 func TestStorm(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	wanted := regexp.MustCompile(*onlyFaults)
 	faults := slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !wanted.MatchString(f.name) })

@@ -9,10 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Transactions on different nodes behave like those of one server, also when a node fails.
 func TestTransactions(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	t.Run("schema changes are visible at once", func(t *testing.T) { testSchemaVisibility(t, c) })

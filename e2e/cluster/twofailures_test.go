@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const countVoters = "SELECT count(*)::text FROM fasti.nodes WHERE metadata = 'voter'"
@@ -31,6 +32,7 @@ func awaitVoters(t *testing.T, c *fastitest.Cluster, groups string, voters int) 
 // Five nodes lose two disks, while the survivor of one group is behind. A client of a healthy group sees
 // no error during the recovery. The tables are repaired, and both machines return.
 func TestFaultTwoDisks(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	c := startFive(t)
 	admin := connectAll(t, c)[4]
@@ -164,6 +166,7 @@ func restartEmpty(t *testing.T, n, other *fastitest.ClusterNode) {
 // With five replicas, two nodes lose their disks at once. All data stays available, and the cluster is
 // whole again without an operator. Back at three replicas, an operator has a silent node repaired.
 func TestFaultFiveReplicas(t *testing.T) {
+	gotest.Slow(t)
 	skipUnlessStorm(t)
 	c := startFive(t)
 	admin, home := connectAll(t, c)[4], c.Nodes[4]

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // format1 holds data directories of format 1: a single node's, and those of a cluster of three.
@@ -90,6 +91,7 @@ func requireWritable(t *testing.T, s *fastitest.Server) {
 }
 
 func TestUpgradeSingleNode(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, format1, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
@@ -109,6 +111,7 @@ func TestUpgradeSingleNode(t *testing.T) {
 }
 
 func TestUpgradeFromLevel4(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level4, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
@@ -128,6 +131,7 @@ func TestUpgradeFromLevel4(t *testing.T) {
 }
 
 func TestUpgradeFromLevel5(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level5, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
@@ -137,6 +141,7 @@ func TestUpgradeFromLevel5(t *testing.T) {
 
 // TestUpgradeFromLevel6 recovers a killed node of level 6, rewrites its rows, and kills it again.
 func TestUpgradeFromLevel6(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level6, "single.tar.gz"), "single")
 	for range 2 {
@@ -151,6 +156,7 @@ func TestUpgradeFromLevel6(t *testing.T) {
 
 // TestUpgradeClusterFromLevel6 recovers a killed cluster of level 6, rewrites its rows, and fails over.
 func TestUpgradeClusterFromLevel6(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	nodes := startOldCluster(t, level6, "127.83.6.%d:21099")
 	rewriteLevel6(t, nodes[1])
@@ -214,6 +220,7 @@ func startOldCluster(t *testing.T, fixture, addressFormat string) []*fastitest.S
 }
 
 func TestUpgradeCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	nodes := startOldCluster(t, format1, "127.83.1.%d:7433")
 	nodes[0].Kill()
@@ -226,6 +233,7 @@ func TestUpgradeCluster(t *testing.T) {
 const level7 = "testdata/level7"
 
 func TestUpgradeFromLevel7(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, level7, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
@@ -242,6 +250,7 @@ const level8 = "testdata/level8"
 
 // TestUpgradeClusterFromLevel8 finishes the stored move, and checks the answers before and after that.
 func TestUpgradeClusterFromLevel8(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	nodes := startOldCluster(t, level8, "127.83.8.%d:22999")
 	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT count(*) FROM fasti.moves", "0")
@@ -250,6 +259,7 @@ func TestUpgradeClusterFromLevel8(t *testing.T) {
 
 // TestUpgradeClusterFromLevel9 opens the three nodes that were left of five after a recovery of groups.
 func TestUpgradeClusterFromLevel9(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	nodes := startOldCluster(t, "testdata/level9", "127.83.9.%d:23999")
 	fastitest.AwaitValue(t, nodes[0].DSN(), "WITH u AS (UPDATE cpu SET usage = 0 RETURNING 1) SELECT count(*) FROM u", "2730")
@@ -258,6 +268,7 @@ func TestUpgradeClusterFromLevel9(t *testing.T) {
 // TestUpgradeFromLevel10 opens a table that is sorted by compress_orderby, and a continuous aggregate
 // that has not stored the last change of a joined table.
 func TestUpgradeFromLevel10(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const level10 = "testdata/level10"
 	s := fastitest.Start(t, "--data", filepath.Join(unpack(t, level10, "single.tar.gz"), "single"), "--cache", "16MiB")
@@ -269,6 +280,7 @@ func TestUpgradeFromLevel10(t *testing.T) {
 
 // TestUpgradeFromLevel12 opens merged and closed shards, with their summaries and times.
 func TestUpgradeFromLevel12(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const level12 = "testdata/level12"
 	requireOldAnswers(t, level12, fastitest.Start(t, "--data", filepath.Join(unpack(t, level12, "single.tar.gz"), "single"), "--cache", "16MiB"))

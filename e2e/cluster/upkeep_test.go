@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A drain is not done while the cluster needs the node, because another one is away.
 func TestDrainWaitsForOtherNodes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	first, away := c.Nodes[0], c.Nodes[2]
@@ -30,6 +32,7 @@ func TestDrainWaitsForOtherNodes(t *testing.T) {
 
 // Retention does not queue for a table that another node has long held, because writers would wait behind it.
 func TestRetentionSkipsHeldTable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	sessions := connectAll(t, c)

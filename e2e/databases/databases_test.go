@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func TestIsolation(t *testing.T) {
@@ -52,6 +53,7 @@ func TestIsolation(t *testing.T) {
 }
 
 func TestBackgroundWork(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s, "postgres", "postgres")
@@ -121,6 +123,7 @@ func TestTemplatesAndRenaming(t *testing.T) {
 }
 
 func TestDropOnCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	nodes := fastitest.StartCluster(t).Nodes
 	admin := connect(t, nodes[0].Server, "fasti", "fasti")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // startFilled starts a node whose databases have different objects under the same names.
@@ -38,6 +39,7 @@ func contents(t *testing.T, s *fastitest.Server) []string {
 }
 
 func TestDumpAll(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	from := startFilled(t)
 	want := contents(t, from)
@@ -55,6 +57,7 @@ func TestDumpAll(t *testing.T) {
 }
 
 func TestCommands(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := startFilled(t)
 	out, _ := tool(t, s, "\\c shop\nTABLE t;\n\\c fasti\nTABLE t;\n\\l+ shop", "psql", "-XqAt")
@@ -65,6 +68,7 @@ func TestCommands(t *testing.T) {
 }
 
 func TestBackup(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	from, to, place := startFilled(t), fastitest.Start(t, "--in-memory"), t.TempDir()
 	fasti := func(args ...string) {
@@ -86,6 +90,7 @@ func TestBackup(t *testing.T) {
 
 // A role whose password was cleared is still locked after pg_dumpall.
 func TestDumpKeepsLockedRoles(t *testing.T) {
+	gotest.Slow(t)
 	from, to := fastitest.Start(t, "--in-memory"), fastitest.Start(t, "--in-memory")
 	connect(t, from, "fasti", "fasti").run("CREATE USER ada", "CREATE USER bob PASSWORD NULL")
 	dump, _ := tool(t, from, "", "pg_dumpall", "--roles-only")

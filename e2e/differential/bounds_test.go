@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Statements that a poor plan makes quadratic stay within a bound on the rows that their steps return or examine.
 func TestBoundedWork(t *testing.T) {
+	gotest.Slow(t)
 	const rows = 2000
 	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	mustRun(t, `CREATE TABLE posts (id int PRIMARY KEY, tenant int, tag_ids int[], doc jsonb);

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -18,6 +19,7 @@ var bucketQueries = flag.Int("bucket-queries", 600, "how many queries TestBucket
 // TestBuckets compares generated windows, percentiles, groups, sorts and joins with PostgreSQL, while even a few
 // rows are divided into buckets. The tables differ in their NULLs, slices and storage, and some get little memory.
 func TestBuckets(t *testing.T) {
+	gotest.Slow(t)
 	const queriesPerTable = 100
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.own("SET fasti.buckets = on")
@@ -35,6 +37,7 @@ func TestBuckets(t *testing.T) {
 // TestBucketsOfManyRows compares the plans that the planner itself chooses for a large table, with enough rows for
 // several blocks, for partial aggregates that give up or return early, and for joins that choose buckets.
 func TestBucketsOfManyRows(t *testing.T) {
+	gotest.Slow(t)
 	t.Setenv("GOMAXPROCS", "4")
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("CREATE TABLE big (ts timestamp NOT NULL, id int NOT NULL, s int NOT NULL, v int, k bigint, name text)")
@@ -80,6 +83,7 @@ func TestBucketsOfManyRows(t *testing.T) {
 
 // TestWindowBoundsInLocalTime bounds a timestamp column by instants at which local times are skipped or repeated.
 func TestWindowBoundsInLocalTime(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("SET timezone = 'Europe/Berlin'")
 	b.both("CREATE TABLE r (ts timestamp, s int, id int, PRIMARY KEY (s, ts))")
@@ -96,6 +100,7 @@ func TestWindowBoundsInLocalTime(t *testing.T) {
 // TestFramesOfUnevenLength bounds windows whose frames end earlier for a later row: across a change of
 // summer time, or at the end of a month. The rows before the bound then decide where a frame ends.
 func TestFramesOfUnevenLength(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("SET timezone = 'Europe/Berlin'")
 	for _, x := range []struct{ column, first, length string }{

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The tag 1 is common. The tag 2 is in a few of the first rows and in some of the last, and many rows tie in
@@ -32,6 +33,7 @@ const courseTables = `
 // Some plans change their course after they have returned rows: a Choose switches to another branch, a merge
 // join seeks past a gap, and the scan of a shard pauses. They must lose and repeat no row, and save the work.
 func TestChangeOfCourse(t *testing.T) {
+	gotest.Slow(t)
 	servers := fastitest.StartSuite(t, "--in-memory")
 	ours, theirs := connect(t, servers.DSN()), connect(t, fastitest.StartPostgres(t))
 	mustRun(t, courseTables+"; ANALYZE", ours, theirs)

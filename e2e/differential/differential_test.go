@@ -20,6 +20,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/executor/base/hash"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -38,6 +39,7 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // TestDifferential runs random queries on both servers and compares the results.
 func TestDifferential(t *testing.T) {
+	gotest.Slow(t)
 	servers, theirs := fastitest.StartSuite(t, "--in-memory"), connect(t, fastitest.StartPostgres(t))
 	// In a cluster one node creates the tables, and the queries take turns among all nodes.
 	nodes := make([]*pgconn.PgConn, servers.Nodes())

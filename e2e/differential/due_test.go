@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A queue whose due index stores nothing is still searched by the due time alone. The answers must be those
@@ -51,6 +52,7 @@ func TestSearchByDueTime(t *testing.T) {
 // Searches by the due time alone succeed among more buckets than the statistics know, and then make the
 // due index store its entries again. Cheap searches, leases within a bucket and large changes do not.
 func TestSearchAmongManyBuckets(t *testing.T) {
+	gotest.Slow(t)
 	servers := fastitest.StartSuite(t, "--in-memory")
 	c := connect(t, servers.DSN())
 	mustRun(t, "SET statement_timeout = 0", c)

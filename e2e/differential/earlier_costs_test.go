@@ -13,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/previous"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // hardShape is data on which a shortcut may lose. Its fields are expressions over the row number i.
@@ -73,6 +74,7 @@ var hardCursors = []string{
 // TestEarlierCosts runs large queries on an earlier release and on this one, over data on which shortcuts lose. It compares
 // their rows, CPU time, temporary files and peak memory, and the CPU time before a cursor's first row.
 func TestEarlierCosts(t *testing.T) {
+	gotest.Slow(t)
 	program := previous.Binary(t)
 	t.Setenv("GOMAXPROCS", "4")
 	for _, shape := range hardShapes {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/previous"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // pairTables are the tables t of TestEarlierPairs. Each has the columns id, owner, at and n.
@@ -60,6 +61,7 @@ var pairChores = [][]string{
 // TestEarlierPairs interleaves pairs of transactions with maintenance and background jobs, on an earlier release and on this
 // one. The chore comes before the first transaction or in its middle. No schedule may have more errors than it had.
 func TestEarlierPairs(t *testing.T) {
+	gotest.Slow(t)
 	program := previous.Binary(t)
 	for _, table := range pairTables {
 		t.Run(table.name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/previous"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var earlierStatements = flag.Int("earlier-statements", 400, "how many statements of each generator TestEarlierBinary runs")
@@ -21,6 +22,7 @@ var earlierStatements = flag.Int("earlier-statements", 400, "how many statements
 // TestEarlierBinary runs generated statements on an earlier release and on this one. What succeeded must
 // give the same rows, and must not examine ten times as many.
 func TestEarlierBinary(t *testing.T) {
+	gotest.Slow(t)
 	program := previous.Binary(t)
 	for name, file := range map[string]string{"expressions": "tables", "queries": "tables", "programs": "programs"} {
 		t.Run(name, func(t *testing.T) {

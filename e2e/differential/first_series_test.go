@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // seriesTable is a table with 500 series of one type. value computes the series with the number #.
@@ -79,6 +80,7 @@ func (s seriesTable) randomSearch(r *rand.Rand) search {
 
 // A query for the first few series skips the others, although the index on the series has no entries.
 func TestFirstSeries(t *testing.T) {
+	gotest.Slow(t)
 	t.Setenv("GOMAXPROCS", "2") // each worker of the server reads one whole batch before it skips rows
 	p := startSearchPair(t)
 	p.both("CREATE ROLE reader")
@@ -122,6 +124,7 @@ func TestFirstSeries(t *testing.T) {
 // A scan that stops after the first time buckets reads only a part of the next ones. That must not
 // make an expression fail which is valid for every whole bucket.
 func TestIncompleteBuckets(t *testing.T) {
+	gotest.Slow(t)
 	p := startSearchPair(t)
 	p.both("CREATE TABLE load (at timestamptz NOT NULL, host int); CREATE INDEX ON load (host, at)")
 	p.exec(p.fasti, "SELECT create_hypertable('load', 'at')")

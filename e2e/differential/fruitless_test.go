@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // NOT IN under ORDER BY and LIMIT reads its subquery once, however many rows it has to pass.
 func TestNotInReadsItsSubqueryOnce(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE messages (id int PRIMARY KEY); INSERT INTO messages SELECT generate_series(1, 6000);
 		CREATE TABLE seen (consumer int, id int, UNIQUE (consumer, id));
@@ -34,6 +36,7 @@ func TestNotInReadsItsSubqueryOnce(t *testing.T) {
 // A walk in the order of an index gives way to a scan if few rows pass, whichever rule has chosen it, and loses or
 // repeats no row by that. It goes on if it finds its rows.
 func TestFruitlessWalkGivesWay(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, queue int, due int, gap int); CREATE INDEX ON jobs (due); CREATE INDEX ON jobs (gap);
 		INSERT INTO jobs SELECT g, CASE WHEN g % 7000 = 3 THEN 0 ELSE 1 + g % 50 END, g, g / 1000 FROM generate_series(1, 30000) g;
@@ -63,6 +66,7 @@ func TestFruitlessWalkGivesWay(t *testing.T) {
 
 // The subqueries that read a stored position bound the search for the next page.
 func TestPagesAfterStoredPositions(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE changes (seq int PRIMARY KEY, day int NOT NULL, topic int); CREATE INDEX ON changes (day, seq);
 		INSERT INTO changes SELECT g, g / 20, g / 29900 FROM generate_series(1, 30000) g;
@@ -81,6 +85,7 @@ func TestPagesAfterStoredPositions(t *testing.T) {
 
 // Of the branches for many partial indexes, a search runs only the one that its parameters choose.
 func TestManyPartialIndexes(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("CREATE TABLE jobs (id int PRIMARY KEY, queue text, due int); INSERT INTO jobs SELECT g, 'q' || g % 12, g FROM generate_series(1, 20000) g")
 	for i := range 10 {
@@ -97,6 +102,7 @@ func TestManyPartialIndexes(t *testing.T) {
 
 // A row IN a subquery is looked up also inside an expression, and has PostgreSQL's answer with NULLs on either side.
 func TestRowInExpression(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE pairs (a int, b text); INSERT INTO pairs SELECT g, g FROM generate_series(1, 3000) g;
 		CREATE TABLE few (a bigint, b text); INSERT INTO few VALUES (1, '1'), (1, '1'), (2, NULL), (NULL, '3'), (NULL, NULL), (4, 'x'), (7, '7')`)

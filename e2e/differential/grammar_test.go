@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -40,6 +41,7 @@ func withTables(t *testing.T) (ours, theirs *pgconn.PgConn) {
 // TestSentences runs random sentences of the grammars on both servers and compares what they
 // give, and what they leave in the tables.
 func TestSentences(t *testing.T) {
+	gotest.Slow(t)
 	ours, theirs := withTables(t)
 	for _, name := range []string{"expressions", "queries"} {
 		t.Run(name, func(t *testing.T) {

@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The statements with which queue libraries take their next jobs have PostgreSQL's rows, and examine few of the backlog.
 func TestLeasesBesideSubqueries(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE tasks (id int PRIMARY KEY, queue int, due int NOT NULL, mutex text); CREATE INDEX ON tasks (due);
 		INSERT INTO tasks SELECT i, i % 3, 9000 - i FROM generate_series(1, 8000) i;
@@ -75,6 +77,7 @@ func TestLeasesBesideSubqueries(t *testing.T) {
 
 // Under OR, a subquery that locks rows runs only if a row needs it, and is not read again for each row.
 func TestLockingSubqueryUnderOr(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE lanes AS SELECT nullif(i / 2, 5)::bigint AS id, 'l' || i AS name FROM generate_series(1, 6000) i; CREATE SEQUENCE runs;
 		CREATE TABLE tasks (id int PRIMARY KEY, lane int, name varchar); INSERT INTO tasks SELECT i, nullif(i * 9, 45), 'l' || i * 13 FROM generate_series(1, 600) i`)
@@ -94,6 +97,7 @@ func TestLockingSubqueryUnderOr(t *testing.T) {
 // Prepared statements with WITH, nested loops and aggregates run again on the operators of their last run, with other
 // parameters and over changed rows.
 func TestReusedOperators(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, lane int, note text); INSERT INTO jobs SELECT i, nullif(i % 5, 0), 'n' || i FROM generate_series(1, 60) i;
 		CREATE TABLE lanes (id int PRIMARY KEY, uses int); INSERT INTO lanes SELECT i, 0 FROM generate_series(1, 4) i`)

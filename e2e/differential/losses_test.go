@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // This file runs rewrites on the data where they would lose, and checks that they give way.
@@ -14,6 +15,7 @@ import (
 // A time range above lag has the result of the window over all rows, and needs no more memory, however many
 // series lack an earlier row.
 func TestLagAmongShortSeries(t *testing.T) {
+	gotest.Slow(t)
 	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	mustRun(t, `SET statement_timeout = '3min'; CREATE TABLE hits (ts timestamptz NOT NULL, visit text, n int) WITH (order_by = 'visit, ts', slice = '1 day');
 		INSERT INTO hits SELECT timestamptz '2025-01-01' + i * interval '5 s', CASE WHEN i % 9000 > 0 THEN repeat(md5((i / 2)::text), 3) END, i FROM generate_series(1, 200000) i;
@@ -33,6 +35,7 @@ func TestLagAmongShortSeries(t *testing.T) {
 // A join whose right side fits in memory writes no files, also if its left side is wider than expected. Under a
 // LIMIT or a cursor it reads little of that side.
 func TestJoinThatFitsInMemory(t *testing.T) {
+	gotest.Slow(t)
 	t.Setenv("GOMAXPROCS", "4")
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("CREATE TABLE owners (id bigint, age int); CREATE TABLE notes (owner bigint, body text)")
@@ -54,6 +57,7 @@ func TestJoinThatFitsInMemory(t *testing.T) {
 
 // Bounds that fail are guarded, unread calls are not computed, and a skipped day keeps its rows.
 func TestBoundsAndUnreadCalls(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE levels (ts timestamptz NOT NULL, tank int NOT NULL, v int, PRIMARY KEY (tank, ts));
 		INSERT INTO levels SELECT timestamptz '2025-05-01' + i * interval '1 hour', i % 2, i FROM generate_series(0, 200) i;
@@ -94,6 +98,7 @@ func TestBoundsAndUnreadCalls(t *testing.T) {
 
 // Functions that lack STABLE do not keep a statement that reads a setting from its indexes.
 func TestLookupsBesideVolatileFunctions(t *testing.T) {
+	gotest.Slow(t)
 	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	mustRun(t, `CREATE FUNCTION allows(g int) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RETURN g >= 0; END $$;
 		CREATE FUNCTION my_groups() RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY SELECT generate_series(0, 4); END $$;

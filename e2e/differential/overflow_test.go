@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestOverflowTimes checks that scans learn to leave out the shards of a slice by their times, and that
 // they still find rows that move into a range. The oracle is a condition that gives the scan no bounds.
 func TestOverflowTimes(t *testing.T) {
+	gotest.Slow(t)
 	const shards, seconds = 4, 1700 // each shard has ten hosts for so many seconds
 	dsn := fastitest.Start(t, "--in-memory").DSN()
 	c, old := connect(t, dsn), connect(t, dsn)

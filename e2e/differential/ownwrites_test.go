@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A transaction that pops a queue from both ends finds every row that it has pushed or got back from a savepoint,
 // and every row that another transaction has committed among the deleted ones.
 func TestPoppingSeesAllRows(t *testing.T) {
+	gotest.Slow(t)
 	dsn, postgres := fastitest.StartSuite(t, "--in-memory").DSN(), fastitest.StartPostgres(t)
 	newPair := func() *buckets {
 		return &buckets{plans{paths: paths{t: t, ours: connect(t, dsn), theirs: connect(t, postgres)}}}
@@ -59,6 +61,7 @@ func TestPoppingSeesAllRows(t *testing.T) {
 // A read of one series of a table without a key sees the transaction's inserts, updates, moves and deletions, and
 // does not examine its rows of other series, nor all of a long one.
 func TestSeriesInLongTransaction(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	for _, series := range []string{"int", "text", "numeric"} {
 		b.both(`DROP TABLE IF EXISTS meter; CREATE TABLE meter (ts timestamptz, device ` + series + `, n int); CREATE INDEX ON meter (device, ts DESC);

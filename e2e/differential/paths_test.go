@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -25,6 +26,7 @@ const pathQueries = 90
 // are sliced, partitioned, capped, copied into columns, or none of it; half of the
 // statements run in a transaction that has written to them.
 func TestPaths(t *testing.T) {
+	gotest.Slow(t)
 	p := &paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}
 	for n := range *pathTables {
 		p.r = rand.New(rand.NewPCG(*seed, 1<<32+n))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var pieceQueries = flag.Int("piece-queries", 40, "how many queries TestTimePieces generates for each table")
@@ -16,6 +17,7 @@ var pieceQueries = flag.Int("piece-queries", 40, "how many queries TestTimePiece
 // TestTimePieces compares windows over tiny time pieces with PostgreSQL, on three nodes. The nodes take turns at
 // the slices of the first table, and share those of the last two.
 func TestTimePieces(t *testing.T) {
+	gotest.Slow(t)
 	dsn := fastitest.StartCluster(t).Nodes[0].DSN()
 	fastitest.AwaitLeaders(t, dsn, 3)
 	b := newBuckets(t, dsn)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -22,6 +23,7 @@ const planQueries = 150
 // TestPlans compares queries for which the planner has a choice: joins, subqueries, groups and orders over keys
 // and indexes, of tables that differ in size and are analyzed. All values are small integers, so that rows meet and tie.
 func TestPlans(t *testing.T) {
+	gotest.Slow(t)
 	p := &plans{paths: paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}}
 	var compared uint64
 	for n := range *planSchemas {

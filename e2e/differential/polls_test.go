@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // checkExamined compares a statement's result with PostgreSQL's, and bounds the rows that it examines.
@@ -19,6 +20,7 @@ func checkExamined(t *testing.T, b *buckets, sql string, most int) {
 
 // A state that is a parameter finds its partial index among several, whatever other conditions there are.
 func TestPollsOfPartialIndexes(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE runs (id int PRIMARY KEY, lane int, state text, born int, build text, owner text);
 		INSERT INTO runs SELECT i, i % 2, CASE WHEN i <= 10 THEN 'busy' WHEN i <= 20 THEN 'failed' WHEN i <= 30 THEN 'later'
@@ -46,6 +48,7 @@ func TestPollsOfPartialIndexes(t *testing.T) {
 
 // A lease in the order of the primary key does not pass over the table when few of a tenant's rows are due.
 func TestSweepOfExpiredRows(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE claims (id int PRIMARY KEY, tenant int, expires int); CREATE INDEX ON claims (tenant, expires);
 		INSERT INTO claims SELECT i, 1, 20000 - i FROM generate_series(1, 20000) i`)
@@ -61,6 +64,7 @@ func TestSweepOfExpiredRows(t *testing.T) {
 
 // A sorted WITH query follows an index if its reader stops early, and still has all its rows if not.
 func TestSortedWithUnderLimit(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, rank int, note text); CREATE INDEX ON jobs (rank);
 		INSERT INTO jobs SELECT i, 20000 - i, 'n' || i % 3 FROM generate_series(1, 20000) i`)
@@ -78,6 +82,7 @@ func TestSortedWithUnderLimit(t *testing.T) {
 
 // The search for the first gap in a sequence ends at that gap, and lag and lead reach across batches.
 func TestFirstGap(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE events (n bigint PRIMARY KEY, note text, kind int); CREATE INDEX ON events (kind);
 		INSERT INTO events SELECT i, nullif('e' || i % 700, 'e5'), i % 4 FROM generate_series(1, 20000) i WHERE i NOT IN (150, 9000, 19999)`)
@@ -103,6 +108,7 @@ func TestFirstGap(t *testing.T) {
 
 // A small LIMIT shortens the first batches of a scan and of its probe, also as a parameter and above a WITH query.
 func TestFirstBatchesUnderSmallLimit(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, rank int, due int); CREATE INDEX ON jobs (rank); CREATE INDEX ON jobs (due);
 		INSERT INTO jobs SELECT i, 20000 - i, i * 7919 % 20000 FROM generate_series(1, 20000) i`)
@@ -133,6 +139,7 @@ func TestFirstBatchesUnderSmallLimit(t *testing.T) {
 
 // A page of a range with unknown ends looks up its partners, however short the range is guessed to be.
 func TestJoinedPageOfRange(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE topics (id uuid PRIMARY KEY, name text); CREATE TABLE posts (n bigint PRIMARY KEY, topic uuid, is_hidden bool);
 		INSERT INTO topics SELECT md5(i::text)::uuid, 't' || i FROM generate_series(0, 1999) i;
@@ -150,6 +157,7 @@ func TestJoinedPageOfRange(t *testing.T) {
 
 // A search for the rows without a partner in a system table keeps their order, and ends at the LIMIT.
 func TestPageBesideSystemTable(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, due int); CREATE INDEX ON jobs (due);
 		INSERT INTO jobs SELECT i, 20000 - i FROM generate_series(1, 20000) i`)
@@ -181,6 +189,7 @@ func TestPageBesideSystemTable(t *testing.T) {
 
 // A scan for a few rows in any order starts with a small batch, and still finds the rows that come late.
 func TestFewRowsInAnyOrder(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE log (batch int, n int, note text, PRIMARY KEY (batch, n));
 		INSERT INTO log SELECT i / 3, i, 'n' || i % 2 FROM generate_series(1, 6000) i;

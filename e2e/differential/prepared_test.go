@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -24,6 +25,7 @@ var constant = regexp.MustCompile(`(?:\w+&? ?)?'(?:[^']|'')*'|\b\d+(?:\.\d+)?\b`
 // both servers, and compares the types of the parameters, the columns with their names
 // and modifiers, and what an execution gives in binary form.
 func TestPrepared(t *testing.T) {
+	gotest.Slow(t)
 	ours, theirs := withTables(t)
 	for _, name := range []string{"expressions", "queries"} {
 		t.Run(name, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const reusedPlans = "fasti_plans_reused_total"
@@ -73,6 +74,7 @@ var (
 // TestReusedPlans runs queries with random literals in a session that reuses plans and in one that does
 // not, while settings and the catalog change. The rows, the columns and the errors must be the same.
 func TestReusedPlans(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--in-memory")
 	admin, reusing, fresh := connect(t, server.DSN()), connect(t, server.DSN()), connect(t, server.DSN()+"&fasti.reuse_plans=off")
 	exec := func(sql string, sessions ...*pgconn.PgConn) {

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A prepared statement keeps its operators from its second run on. They must remember nothing of earlier runs,
 // whose keys, rows and partitions come again here.
 func TestReusedOperatorsForget(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	const upsert = "ON CONFLICT (id) DO UPDATE SET n = t.n + excluded.n"
 	statements := []string{

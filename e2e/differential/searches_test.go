@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // search is a statement that must do little work.
@@ -87,6 +88,7 @@ func (p searchPair) compareChanged(searches []search, change string) {
 // The last buckets of a continuous aggregate are found without reading its history. PostgreSQL answers the same
 // queries from a plain view. The aggregate has about 60,000 stored rows.
 func TestLastBucketsSeek(t *testing.T) {
+	gotest.Slow(t)
 	p := startSearchPair(t)
 	const definition = "SELECT %s AS hour, %s AS pump, sum(litres) FROM flow GROUP BY 1, 2"
 	p.both("CREATE TABLE flow (ts timestamptz, pump int, litres int); CREATE TABLE pumps (id int PRIMARY KEY, name text)")
@@ -132,6 +134,7 @@ func TestLastBucketsSeek(t *testing.T) {
 
 // Short searches in a year of data do work in proportion to their result, and return PostgreSQL's rows.
 func TestSearchesInAYear(t *testing.T) {
+	gotest.Slow(t)
 	p := startSearchPair(t)
 	p.both(`CREATE TABLE trades (at timestamptz NOT NULL, symbol text NOT NULL, id int NOT NULL, price int, UNIQUE (symbol, id, at));
 		CREATE INDEX ON trades (symbol, at DESC);
@@ -195,6 +198,7 @@ func TestSearchesInAYear(t *testing.T) {
 // Packed rows that are looked up together equal PostgreSQL's, in each kind of sealed part. That also holds
 // beside changed, deleted and unpacked rows, and under row security.
 func TestNeighbouringLookups(t *testing.T) {
+	gotest.Slow(t)
 	p := startSearchPair(t)
 	p.both("CREATE ROLE reader")
 	var searches []search

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // seekQuery is a query over the tables hosts and m. PostgreSQL runs oracle instead, if there is one.
@@ -102,6 +103,7 @@ var (
 // TestSeeks compares the queries that seek in a table sorted by series and time with PostgreSQL, over
 // fresh, sealed, changed and uncommitted rows. It also checks that they read few of the sealed rows.
 func TestSeeks(t *testing.T) {
+	gotest.Slow(t)
 	ours, theirs := connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), connect(t, fastitest.StartPostgres(t))
 	for _, c := range []struct{ kind, wide, host, options, index string }{
 		{"int", "int8", "(%s)", ", order_by = 'host, ts'", ""},

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Sessions send the same texts again and again, so that they share and keep plans. Each must get its own
 // answer, whatever its settings, its role, the variables of a function, the clock and DDL make of a text.
 func TestSharedPlans(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--in-memory")
 	admin := connect(t, server.DSN())
 	exec := func(c *pgconn.PgConn, sql string) { require.NoError(t, c.Exec(t.Context(), sql).Close(), sql) }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var traps = flag.Int("traps", 600, "how many statements TestTraps compares")
@@ -21,6 +22,7 @@ var traps = flag.Int("traps", 600, "how many statements TestTraps compares")
 // the rows that a policy, a barrier view or a join removes, or tell equal values apart. Some are repeated
 // with other literals, so that their plans are reused. Unlike the other tests, this one excuses no error.
 func TestTraps(t *testing.T) {
+	gotest.Slow(t)
 	ours, theirs := connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), connect(t, fastitest.StartPostgres(t))
 	both := func(sql string) {
 		for _, c := range []*pgconn.PgConn{theirs, ours} {

@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A subquery fails a statement only if a row needs its value, or if PostgreSQL runs it before all rows.
 func TestErrorsOfUnneededSubqueries(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE items (id int PRIMARY KEY, x int); INSERT INTO items SELECT i, i FROM generate_series(1, 20000) i;
 		CREATE TABLE no_items (LIKE items INCLUDING ALL); CREATE TABLE zeros (v int); INSERT INTO zeros VALUES (0), (0)`)

@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A WITH query returns only the columns that its scans read. That changes no result, and hides no error.
 func TestUnreadColumnsOfWithQueries(t *testing.T) {
+	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, kind int, state text, args jsonb);
 		INSERT INTO jobs SELECT i, i % 7, 's' || i % 3, jsonb_build_object('n', i) FROM generate_series(1, 300) i`)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -38,6 +39,7 @@ const (
 // TestWork generates short statements over large tables. Their rows must be PostgreSQL's, and where
 // PostgreSQL examines few rows, so must Fasti.
 func TestWork(t *testing.T) {
+	gotest.Slow(t)
 	servers := fastitest.StartSuite(t, "--data", t.TempDir())
 	theirs, nodes := connect(t, fastitest.StartPostgres(t)), make([]*pgconn.PgConn, servers.Nodes())
 	connectAll := func() {

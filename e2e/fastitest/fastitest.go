@@ -29,19 +29,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
-)
 
-// root is the repository's folder: tests run in a folder below it.
-func root() string {
-	dir, err := os.Getwd()
-	for err == nil && dir != filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			return dir
-		}
-		dir = filepath.Dir(dir)
-	}
-	return "."
-}
+	"github.com/dejaq/fasti/internal/gotest"
+)
 
 // binary is built when first asked for; buildDir is where, "" before.
 var (
@@ -53,7 +43,7 @@ var (
 		}
 		bin := filepath.Join(buildDir, "fasti")
 		cmd := exec.Command("go", "build", "-o", bin, "./cmd/fasti")
-		cmd.Dir = root()
+		cmd.Dir = gotest.Root
 		if os.Getenv("FASTI_BUILD") == "release" {
 			// Like "make build". Without cgo Pebble keeps its cache on the Go heap, so the server
 			// uses memory differently. The default build is quicker, as it shares the tests' cache.
@@ -74,7 +64,13 @@ var (
 // builds it the way it is shipped. The package's TestMain is Main, which removes
 // what was built.
 func Binary() (string, error) {
+	// Go's cache of test results must know what the server is made of.
+	if err := gotest.DependOnSources(); err != nil {
+		return "", err
+	}
 	if b := os.Getenv("FASTI_BINARY"); b != "" {
+		// The cache must also notice a new build. It does so only for a file inside the repository.
+		_, _ = os.Stat(b)
 		return b, nil
 	}
 	return binary()

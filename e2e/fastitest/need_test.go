@@ -10,21 +10,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestNeed checks that a test either runs, or is skipped and listed for later.
+// verdict notes how a test would have ended.
+type verdict struct {
+	testing.TB
+	outcome string
+}
+
+func (v *verdict) Skipf(string, ...any)  { v.outcome = "skipped" }
+func (v *verdict) Fatalf(string, ...any) { v.outcome = "failed" }
+
+// A missing program or library skips a test, unless the variable of CI is set. Then it fails the test.
 func TestNeed(t *testing.T) {
-	list := filepath.Join(t.TempDir(), "list")
-	for _, path := range []string{"", list} {
-		t.Setenv(deferredVariable, path)
-		hasRun := false
-		t.Run("subtest", func(t *testing.T) {
-			Need(t, "sh")
-			hasRun = true
-		})
-		require.Equal(t, path == "", hasRun)
+	for value, want := range map[string]string{"": "skipped", "1": "failed"} {
+		t.Setenv(requireVariable, value)
+		present, program, library := &verdict{TB: t}, &verdict{TB: t}, &verdict{TB: t}
+		Need(present, "sh")
+		NeedToSucceed(present, "sh", "-c", "exit 0")
+		Need(program, "sh", filepath.Join(t.TempDir(), "absent"))
+		NeedToSucceed(library, "sh", "-c", "exit 1")
+		require.Equal(t, []string{"", want, want}, []string{present.outcome, program.outcome, library.outcome})
 	}
-	text, err := os.ReadFile(list)
-	require.NoError(t, err)
-	require.Equal(t, "./e2e/fastitest TestNeed\n", string(text))
 }
 
 // TestProgramsAreDeclared looks for files that start a program by name without calling Need. CI has

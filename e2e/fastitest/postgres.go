@@ -15,6 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // postgresBin is where Debian and Ubuntu put the programs of PostgreSQL 15.
@@ -35,7 +37,7 @@ func StartPostgres(t testing.TB, flags ...string) (dsn string) {
 }
 
 // postgres18Bin returns where e2e/deps.sh puts the programs of PostgreSQL 18.
-func postgres18Bin() string { return filepath.Join(root(), "bin", "postgres18", "bin") + "/" }
+func postgres18Bin() string { return filepath.Join(gotest.Root, "bin", "postgres18", "bin") + "/" }
 
 // Postgres18Program returns the path of a program of PostgreSQL 18.
 func Postgres18Program(name string) string { return postgres18Bin() + name }

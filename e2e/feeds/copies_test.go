@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const publishedObjects = `CREATE ROLE publisher; CREATE SCHEMA app; CREATE TABLE marks (n int);
@@ -44,16 +45,21 @@ func checkRoundTrip(t *testing.T, options roundtrip.Options) {
 }
 
 // TestBackup restores publications and replica identities from a backup.
-func TestBackup(t *testing.T) { checkRoundTrip(t, roundtrip.Options{SkipDump: true}) }
+func TestBackup(t *testing.T) {
+	gotest.Slow(t)
+	checkRoundTrip(t, roundtrip.Options{SkipDump: true})
+}
 
 // TestDump restores them from pg_dump's output.
 func TestDump(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, fastitest.PostgresProgram("pg_dumpall"))
 	checkRoundTrip(t, roundtrip.Options{SkipBackup: true})
 }
 
 // TestMigrate moves them from PostgreSQL. A row filter must be refused, and not be left out silently.
 func TestMigrate(t *testing.T) {
+	gotest.Slow(t)
 	postgres := fastitest.StartPostgres(t, "-c", "fsync=off")
 	fastitest.Parallel(t)
 	source, server := connect(t, postgres), fastitest.Start(t, "--in-memory")
@@ -69,6 +75,7 @@ func TestMigrate(t *testing.T) {
 
 // TestOlderSnapshotOfRestoredTable reads a restored table with a snapshot from before the restore. It must be empty, and not fail.
 func TestOlderSnapshotOfRestoredTable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	db := connect(t, server.DSN())

@@ -10,13 +10,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestHabitsOfConsumers does what consumers do that rely on PostgreSQL's internals. None may lose a change.
-func TestHabitsOfConsumers(t *testing.T) { runCases(t, habits()) }
+func TestHabitsOfConsumers(t *testing.T) {
+	gotest.Slow(t)
+	runCases(t, habits())
+}
 
 // TestHabitsInCluster repeats that where other nodes have most of the rows.
 func TestHabitsInCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	runCasesAt(t, fastitest.StartCluster(t).DSN(), nil, habits())
 }

@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestRestarts takes a slot with unread changes through kill -9, a shutdown and fasti check.
 func TestRestarts(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
@@ -49,6 +51,7 @@ func TestRestarts(t *testing.T) {
 
 // TestRecover streams through a gateway. It then runs fasti recover, which loses the slot.
 func TestRecover(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	nodes := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"}).Nodes
 	db := connect(t, nodes[1].DSN())
@@ -80,6 +83,7 @@ func (c client) replaceLostSlot(name string) {
 
 // TestAbandonedSlot writes until a slot is at risk, and then until it is lost. A slot that keeps up is unaffected.
 func TestAbandonedSlot(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir, "--max-slot-wal-keep-size", "8MiB")
@@ -124,6 +128,7 @@ func storedBytes(t *testing.T, dir string) (sum int64) {
 
 // TestRestores restores a table under a new name, which sends its rows, and then over itself, which loses the slot.
 func TestRestores(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	db := connect(t, server.DSN())

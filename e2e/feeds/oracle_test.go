@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -129,6 +130,7 @@ func normalize(transactions [][]change) (lines []string) {
 // TestSameChanges runs the scripts of testdata/changes.sql, and generated transactions, on PostgreSQL 15 and
 // on Fasti. pglogrepl must get the same transactions, relations and rows from both.
 func TestSameChanges(t *testing.T) {
+	gotest.Slow(t)
 	postgres := fastitest.StartPostgres(t, "-c", "wal_level=logical", "-c", "fsync=off", "-c", "max_replication_slots=64")
 	fastitest.Parallel(t)
 	databases := 0

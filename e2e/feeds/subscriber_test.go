@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // subscriberFlags make a subscriber reconnect quickly.
@@ -67,6 +68,7 @@ func startLoad(t *testing.T, dsns []string) (commits *atomic.Int64, stop func())
 // TestSubscribers lets PostgreSQL 15 and 18 subscribe to three nodes under load. It then kills the subscribers,
 // the serving node and the manager, each while a large transaction is partly applied. Every node leads groups.
 func TestSubscribers(t *testing.T) {
+	gotest.Slow(t)
 	subscribers := map[string]string{"pg15": fastitest.StartPostgres(t, subscriberFlags...)}
 	if err := fastitest.CheckPostgres18(); err != nil {
 		t.Run("pg18", func(t *testing.T) { t.Skip(err) })
@@ -158,6 +160,7 @@ func stopInsideTransaction(t *testing.T, cluster *fastitest.Cluster, subscribers
 
 // TestManualExample runs the subscription of docs/feeds.md. It then adds a table to it, whose keys an UPDATE swaps.
 func TestManualExample(t *testing.T) {
+	gotest.Slow(t)
 	subscriber := connect(t, fastitest.StartPostgres(t, subscriberFlags...))
 	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--in-memory")
@@ -191,6 +194,7 @@ func TestManualExample(t *testing.T) {
 
 // TestRecvlogical creates a slot with pg_recvlogical, reads it in two runs, and drops it.
 func TestRecvlogical(t *testing.T) {
+	gotest.Slow(t)
 	program := fastitest.PostgresProgram("pg_recvlogical")
 	fastitest.Need(t, program)
 	fastitest.Parallel(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -26,14 +27,13 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // On a single node, generated statements give a role the same outcome whatever the hidden rows are.
 func TestSingleNode(t *testing.T) {
+	gotest.Slow(t)
 	compare(t, 0, *statements, fastitest.Start(t, "--data", t.TempDir()).DSN())
 }
 
 // They do so too where other nodes run parts of their plans.
 func TestThreeNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
+	gotest.Slow(t)
 	var dsns []string
 	for _, n := range fastitest.StartCluster(t).Nodes {
 		dsns = append(dsns, n.DSN())

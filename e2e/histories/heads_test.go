@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const (
@@ -162,6 +163,7 @@ type headHistory struct {
 
 // TestHeads compares reads of some series with plain scans and with a model, while those reads use heads.
 func TestHeads(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	h := startHeadHistory(t, fastitest.StartNodes(t, fastitest.NodeSpec{}), headTables...)
 	h.play("writes", h.write)
@@ -186,6 +188,7 @@ func TestHeads(t *testing.T) {
 
 // TestHeadsOfRareTables is a short TestHeads for rareHeadTables.
 func TestHeadsOfRareTables(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	h := startHeadHistory(t, fastitest.StartNodes(t, fastitest.NodeSpec{}), rareHeadTables...)
 	h.play("writes", h.write)
@@ -200,6 +203,7 @@ func TestHeadsOfRareTables(t *testing.T) {
 
 // TestHeadsInCluster is TestHeads for what only a cluster does: remote reads, moves and failovers.
 func TestHeadsInCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	h := startHeadHistory(t, fastitest.StartCluster(t), headTables[0], headTables[3], headTables[5])
 	h.play("writes", h.write)

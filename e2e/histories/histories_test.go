@@ -13,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // TestHistories runs random histories on Fasti and PostgreSQL, and then restores copies of Fasti.
 func TestHistories(t *testing.T) {
+	gotest.Slow(t)
 	// The servers run one small statement at a time, so further threads would only spin.
 	require.NoError(t, os.Setenv("GOMAXPROCS", "1")) //nolint:usetesting // t.Setenv forbids parallel subtests
 	for _, shortcuts := range []string{"on", "off"} {

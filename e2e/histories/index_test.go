@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -38,6 +39,7 @@ type indexHistory struct {
 
 // TestIndexHistories compares index scans with plain scans while a table is packed, changed and moved.
 func TestIndexHistories(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	reached := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*indexHistories; seed++ {

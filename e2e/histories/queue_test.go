@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // queueChanges are the DDL statements that change the storage or the indexes of a queue. Each works in any state.
@@ -32,6 +33,7 @@ var queueChanges = []string{
 // TestQueueHistories applies each of queueChanges to a new queue, followed by random ones. After every statement,
 // a lease and LISTEN must find the due messages, and fasti check no damage.
 func TestQueueHistories(t *testing.T) {
+	gotest.Slow(t)
 	node := fastitest.StartNodes(t, fastitest.NodeSpec{}).Nodes[0]
 	random, conn := rand.New(rand.NewPCG(*firstSeed, 2)), connect(t, node.DSN(), "fasti")
 	defer func() { _ = conn.Close(t.Context()) }()

@@ -21,6 +21,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var nodeExporter = flag.String("node-exporter", "prometheus-node-exporter", "the node_exporter binary for TestPrometheusDashboard")
@@ -38,6 +39,7 @@ remote_write:
 // TestPrometheusDashboard lets a real Prometheus write to three nodes at random, of which one is
 // killed. Both must then have the same samples, and answer each query of our dashboard alike.
 func TestPrometheusDashboard(t *testing.T) {
+	gotest.Slow(t)
 	if *prometheus == "" {
 		t.Skip("needs -prometheus; see make prometheus")
 	}

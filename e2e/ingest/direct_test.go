@@ -4,10 +4,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestInsertWithoutPlan checks that the path for plain tables applies what a planned insert would.
 func TestInsertWithoutPlan(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec(`CREATE ROLE agent LOGIN; CREATE SCHEMA hidden; CREATE DOMAIN positive AS float8 CHECK (VALUE > 0);
 		CREATE TABLE a (time timestamptz PRIMARY KEY, v float8 NOT NULL, secret float8);
@@ -39,6 +42,7 @@ func TestInsertWithoutPlan(t *testing.T) {
 
 // TestIdentityColumn checks that a point sets an identity column only where COPY could.
 func TestIdentityColumn(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec(`CREATE TABLE a (time timestamptz PRIMARY KEY, n bigint GENERATED ALWAYS AS IDENTITY, v float8);
 		CREATE ROLE agent LOGIN; GRANT ALL ON a TO agent; CREATE POLICY anyone ON a USING (true)`)

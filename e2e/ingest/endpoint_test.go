@@ -17,6 +17,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )
@@ -126,6 +127,7 @@ func TestEndpointReads(t *testing.T) {
 
 // TestEndpointBesideOtherRoutes checks that its schemas and views do not disturb the other senders.
 func TestEndpointBesideOtherRoutes(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec("CREATE ROLE prometheus LOGIN SUPERUSER; CREATE SCHEMA metrics")
 	c.post(204, "/write?db=metrics", "cpu x=1 1")
@@ -138,6 +140,7 @@ func TestEndpointBesideOtherRoutes(t *testing.T) {
 
 // TestEndpointSeries checks the identity of series: equal hashes, the limit, deletion and retention.
 func TestEndpointSeries(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c, now := connect(t, s), time.Now().Unix()
 	const contents = "SELECT labels ->> 'k', count(time) FROM prometheus.series LEFT JOIN prometheus.samples ON series_id = id GROUP BY 1, id ORDER BY 1"
@@ -176,6 +179,7 @@ func TestEndpointSeries(t *testing.T) {
 
 // TestEndpointPrivileges writes and reads as ordinary roles in a second database.
 func TestEndpointPrivileges(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.exec("CREATE DATABASE second")
@@ -220,6 +224,7 @@ func TestEndpointPrivileges(t *testing.T) {
 // TestEndpointRepeats sends each request through three nodes at once, while one is killed and
 // restarted. Every sample must be stored exactly once.
 func TestEndpointRepeats(t *testing.T) {
+	gotest.Slow(t)
 	cluster := fastitest.StartCluster(t)
 	const series, scrapes = 20, 12
 	now := time.Now().Unix()
@@ -263,6 +268,7 @@ func TestEndpointRepeats(t *testing.T) {
 
 // TestEndpointCopies compares a backup and a pg_dump with the original, and goes on writing to both.
 func TestEndpointCopies(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, fastitest.PostgresProgram("pg_dump"))
 	s := fastitest.Start(t, "--in-memory")
 	first := at(10, 1, "m", "k", "a") + at(20, math.Float64frombits(sample.StaleBits), "m", "k", "a")
@@ -280,6 +286,7 @@ func TestEndpointCopies(t *testing.T) {
 // A new series gets an unused ID even if the series and the totals are older than the samples, as
 // after a restore of only those tables.
 func TestEndpointWithOlderSeries(t *testing.T) {
+	gotest.Slow(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	c := connect(t, s)
@@ -293,6 +300,7 @@ func TestEndpointWithOlderSeries(t *testing.T) {
 
 // TestEndpointLabelMemory checks that the labels which a query builds count towards its memory.
 func TestEndpointLabelMemory(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	series := []string{at(10, 1, "info", "long", strings.Repeat("x", 10_000))}
 	for i := range 1000 {
@@ -319,6 +327,7 @@ func TestEndpointLabelMemory(t *testing.T) {
 // TestEndpointViewLimit checks that the log names a metric that gets no view, and that the view
 // follows when the limit is raised.
 func TestEndpointViewLimit(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.exec("ALTER DATABASE fasti SET prometheus.max_views = 1")
@@ -332,6 +341,7 @@ func TestEndpointViewLimit(t *testing.T) {
 // TestEndpointManyNewSeries creates enough series for the node to skip lookups by its filter of
 // hashes. It must still find the series that it has not cached, also those of another node.
 func TestEndpointManyNewSeries(t *testing.T) {
+	gotest.Slow(t)
 	cluster := fastitest.StartCluster(t)
 	push := func(node, from, to int) {
 		var series []string
@@ -352,6 +362,7 @@ func TestEndpointManyNewSeries(t *testing.T) {
 // TestEndpointSharedPlans repeats one request, whose plans the node keeps, as two roles and after
 // each kind of change that has to alter its answer.
 func TestEndpointSharedPlans(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.push(at(1, 1, "m", "team", "x"), at(1, 2, "m", "team", "y"))
 	c.exec(`CREATE ROLE viewers; CREATE ROLE x LOGIN IN ROLE viewers; CREATE ROLE y LOGIN IN ROLE viewers;

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )
@@ -23,6 +24,7 @@ func nativeAt(second, count int64) string {
 // TestCurrentPrometheus writes native histograms in all three protocols into tables that had only numbers.
 // It also asks for labels by time range, and with the longest parameters that dashboards send.
 func TestCurrentPrometheus(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.push(at(10, 1, "up", "pod", "pod-of-a-deployment-7d9f8c6b5d-04999"), at(5000, 1, "up", "pod", "late", "zone", "a"))
@@ -66,6 +68,7 @@ func TestCurrentPrometheus(t *testing.T) {
 // TestLongRanges joins a batch of OTLP points with target_info, asks for a percentile of 60 histograms over
 // six hours, and ends a histogram's series.
 func TestLongRanges(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	send := func(instance int, metric string, points []string) {

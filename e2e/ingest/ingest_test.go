@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func TestMain(m *testing.M) { fastitest.Main(m) }
@@ -141,6 +142,7 @@ func TestLineProtocol(t *testing.T) {
 // TestInfluxDB3 writes through /api/v3/write_lp, and checks its precisions, its lists of rejected lines, and
 // that a request without partial writes stores all or nothing.
 func TestInfluxDB3(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	const route = "/api/v3/write_lp?db=public"
 	c.post(204, route, "m,u=s f=1 1700000000\nm,u=ms f=1 1700000000000\nm,u=us f=1 1700000000000000\nm,u=ns f=1 1700000000000000000")
@@ -234,6 +236,7 @@ func TestAccess(t *testing.T) {
 
 // TestLargeRequest needs several transactions, first with one connection and then with several.
 func TestLargeRequest(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec("CREATE ROLE agent LOGIN CONNECTION LIMIT 1; GRANT CREATE ON SCHEMA public TO agent")
 	lines := func(value int) string {
@@ -254,6 +257,7 @@ func TestLargeRequest(t *testing.T) {
 // TestTypeChangesDuringRequest lets a request wait for a transaction that changes a column's type.
 // The request must not store the bits of the old type.
 func TestTypeChangesDuringRequest(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.post(204, "/write", "m n=1i 1")
@@ -291,6 +295,7 @@ func remoteWrite(metrics int, millis uint64) string {
 
 // TestRemoteWriteOfManyMetrics creates more tables than one transaction takes, and repeats a request.
 func TestRemoteWriteOfManyMetrics(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	for _, millis := range []uint64{1000, 2000, 2000} {
 		c.post(204, "/api/v1/write", remoteWrite(450, millis), "Content-Encoding", "snappy", "Content-Type", "application/x-protobuf")
@@ -327,6 +332,7 @@ func race(t *testing.T, clients ...client) {
 
 // TestConcurrentRequestsAndCrash races requests, kills the server and sends them again.
 func TestConcurrentRequestsAndCrash(t *testing.T) {
+	gotest.Slow(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	c := connect(t, s)
@@ -339,6 +345,7 @@ func TestConcurrentRequestsAndCrash(t *testing.T) {
 
 // TestThroughSeveralNodes races requests through all nodes of a cluster.
 func TestThroughSeveralNodes(t *testing.T) {
+	gotest.Slow(t)
 	var clients []client
 	for _, n := range fastitest.StartCluster(t).Nodes {
 		c := connect(t, n.Server)
@@ -350,6 +357,7 @@ func TestThroughSeveralNodes(t *testing.T) {
 // TestOtherUniqueConstraint: a role that cannot update must hear of a repeated point, and of one that
 // a unique constraint other than the primary key refuses.
 func TestOtherUniqueConstraint(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec("CREATE ROLE agent LOGIN")
 	for _, grant := range []string{"INSERT", "INSERT, SELECT", "INSERT, SELECT (host, time)"} {

@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestKeysAndDefaults sends each request twice to a table that a user has created. What a point
 // stores must depend neither on the repetition nor on the other points of its request.
 func TestKeysAndDefaults(t *testing.T) {
+	gotest.Slow(t)
 	server := start(t)
 	var merged strings.Builder
 	for i := range 12000 {
@@ -66,6 +69,7 @@ func TestKeysAndDefaults(t *testing.T) {
 
 // TestUsualHypertables writes to tables without a primary key, with another time column and with typed tags.
 func TestUsualHypertables(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec(`CREATE TYPE mood AS ENUM ('calm'); CREATE ROLE agent LOGIN;
 		CREATE TABLE keyless (ts timestamptz NOT NULL, id serial, host text, v float8) WITH (tsdb.hypertable);
@@ -87,6 +91,7 @@ func TestUsualHypertables(t *testing.T) {
 // TestPointWithoutTag sends a point that lacks a tag of the stored row, which the key lacks too. It belongs to another
 // series, whereas a point that only lacks a field is merged.
 func TestPointWithoutTag(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	for name, columns := range map[string]string{
 		"texts": "core text", "defaults": "core text DEFAULT 'all'", "indexed": "core int", "hashed": "core float8, series_id bigint",
@@ -104,6 +109,7 @@ func TestPointWithoutTag(t *testing.T) {
 
 // TestFullTable sends points to a table beyond its quota. Only those are rejected.
 func TestFullTable(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.post(204, "/write", "cpu v=1")
 	c.exec("ALTER TABLE cpu SET (max_size = '1B')")
@@ -115,6 +121,7 @@ func TestFullTable(t *testing.T) {
 
 // TestOldPoints sends points that neither the table nor a continuous aggregate would keep. Only those are rejected.
 func TestOldPoints(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.post(204, "/write", "cpu v=1")
 	c.exec("ALTER TABLE cpu SET (retention = '7 days')")

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // expectPods checks which series of m have a sample in the five minutes up to a time, by a plain selector, a
@@ -40,6 +41,7 @@ func (c client) expectPods(user string, second int64, want ...string) {
 // TestLiveSeriesFollowChanges changes the tables in every way after a node has indexed their series. It
 // reads on the node that writes, and through a gateway that sees none of the writes.
 func TestLiveSeriesFollowChanges(t *testing.T) {
+	gotest.Slow(t)
 	t.Run("one node", func(t *testing.T) {
 		s := fastitest.Start(t, "--in-memory")
 		checkLiveSeries(t, s, s)
@@ -102,6 +104,7 @@ func checkLiveSeries(t *testing.T, writing, reading *fastitest.Server) {
 
 // TestLiveSeriesUnderLoad lets several clients create series and read at once. Each must see all of its own.
 func TestLiveSeriesUnderLoad(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.push(at(1000, 1, "m"))
@@ -130,6 +133,7 @@ func TestLiveSeriesUnderLoad(t *testing.T) {
 // TestEndedSeriesCostNothing counts the rows that an alert reads beside many ended series. A role that
 // cannot use the index must still get its answer, although all their labels exceed its memory.
 func TestEndedSeriesCostNothing(t *testing.T) {
+	gotest.Slow(t)
 	const now = 1_000_000
 	c := connect(t, fastitest.Start(t, "--data", t.TempDir(), "--max-memory", "256MiB"))
 	c.push(at(now, 1, "m", "pod", "first"))
@@ -150,6 +154,7 @@ func TestEndedSeriesCostNothing(t *testing.T) {
 // TestIndexFollowsWrites asks after a further scrape. The background job must have read its samples, so that the
 // alert runs no statement over the samples of all series.
 func TestIndexFollowsWrites(t *testing.T) {
+	gotest.Slow(t)
 	// Other jobs could change the shards, after which a query reads the last minute again.
 	c := connect(t, fastitest.Start(t, "--in-memory", "--hold-work", "all"))
 	c.push(at(1000, 1, "m", "pod", "a"))
@@ -176,6 +181,7 @@ func TestIndexFollowsWrites(t *testing.T) {
 // TestPolicyUsesTheIndex asks once as a role that sees one series. Its policy could hide any number of ended
 // ones, so the query must not take itself for a small one.
 func TestPolicyUsesTheIndex(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.push(at(1000, 1, "m", "pod", "a"), at(1000, 2, "m", "pod", "b"))

@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Databases and retention policies that send the same point keep their own values, also if they begin together.
 func TestOriginsStayApart(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	for range 2 {
 		for i, query := range []string{"db=live", "db=it's", "db=live&rp=week", "bucket=live/autogen"} {
@@ -34,6 +36,7 @@ func TestOriginsStayApart(t *testing.T) {
 
 // A field that is not stored, because its row exists and the role may only insert, is not acknowledged.
 func TestInsertOnlySender(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec("CREATE ROLE agent LOGIN; CREATE TABLE cpu (time timestamptz PRIMARY KEY, v float8, w float8); GRANT INSERT ON cpu TO agent")
 	c.post(204, "/write?u=agent&precision=s", "cpu v=1 1")
@@ -44,6 +47,7 @@ func TestInsertOnlySender(t *testing.T) {
 
 // An integer is rejected if its float column would round it.
 func TestIntegersKeepTheirDigits(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec("CREATE TABLE m (time timestamptz PRIMARY KEY, d float8, r real)")
 	require.Contains(t, c.post(400, "/write?precision=s", "m d=9007199254740993i 1\nm d=18446744073709551615u 2\nm r=16777217i 3\nm d=9007199254740994i 4"), "stored=1 dropped=3")
@@ -53,6 +57,7 @@ func TestIntegersKeepTheirDigits(t *testing.T) {
 
 // Points get their defaults, however many different sets of columns they omit.
 func TestManySetsOfDefaults(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	const columns = 11
 	var definition, body strings.Builder
@@ -77,6 +82,7 @@ func TestManySetsOfDefaults(t *testing.T) {
 
 // A request whose body has arrived is stored, although its sender does not wait for the answer.
 func TestSenderHangsUp(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	for i := range 10 {
 		conn, err := net.Dial("tcp", s.HTTP)
@@ -90,6 +96,7 @@ func TestSenderHangsUp(t *testing.T) {
 
 // SIGTERM does not wait for an upload that stalls.
 func TestStopBesideStalledUpload(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	conn, err := net.Dial("tcp", s.HTTP)
 	require.NoError(t, err)
@@ -103,6 +110,7 @@ func TestStopBesideStalledUpload(t *testing.T) {
 
 // OTLP senders without an instance get one from their machine or pod.
 func TestDerivedInstance(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	attribute := func(key, value string) string {
 		return fmt.Sprintf(`{"key":%q,"value":{"stringValue":%q}}`, key, value)

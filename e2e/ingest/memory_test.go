@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // manyLines returns a body in line protocol with about 100 bytes for each point.
@@ -26,6 +27,7 @@ func manyLines(points int) string {
 // Sessions and large messages each stay within their own budget, but together fill the node's. A large
 // request is then refused, a short statement is not, and the request succeeds once the memory is free.
 func TestBudgetsHaveOneParent(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--data", t.TempDir(), "--max-memory", "256MiB")
 	c, padding := connect(t, server), strings.Repeat("x", 15<<20)
 	for range 2 {
@@ -49,6 +51,7 @@ func TestBudgetsHaveOneParent(t *testing.T) {
 // Queries, PromQL, HTTP writes, large messages and a load all ask for more than their budgets at once.
 // The node stays within a quarter above its memory, and each request succeeds or is refused for memory.
 func TestAllBudgetsAtOnce(t *testing.T) {
+	gotest.Slow(t)
 	const limit, rounds = 512 << 20, 2
 	server := fastitest.Start(t, "--data", t.TempDir(), "--max-memory", "512MiB")
 	c := connect(t, server)

@@ -12,11 +12,13 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestQueriesHoldOnlyResults gives a query less memory than its samples would take. A function with a
 // computed parameter still loads them all, and so shows that the limit applies.
 func TestQueriesHoldOnlyResults(t *testing.T) {
+	gotest.Slow(t)
 	const series, seconds = 30, 100_000
 	c := connect(t, fastitest.Start(t, "--data", t.TempDir(), "--max-memory", "256MiB"))
 	for i := range series {
@@ -46,6 +48,7 @@ func TestQueriesHoldOnlyResults(t *testing.T) {
 // TestQueriesOfSortedRows reads fresh samples from their head, as a role that policies restrict.
 // It does so through a gateway, and in a restored backup.
 func TestQueriesOfSortedRows(t *testing.T) {
+	gotest.Slow(t)
 	nodes := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"}).Nodes
 	// A slice stays fresh until its end, which must not pass while the test runs.
 	first, next := time.Now().Unix()+1200, int64(0)

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var prometheus = flag.String("prometheus", "", "the Prometheus binary for TestPrometheus")
@@ -35,6 +36,7 @@ remote_write:
 // TestPrometheus kills Fasti and then stops it in order while a real Prometheus writes to it. Fasti
 // must end up with exactly the samples that Prometheus has.
 func TestPrometheus(t *testing.T) {
+	gotest.Slow(t)
 	if *prometheus == "" {
 		t.Skip("needs -prometheus; see make prometheus")
 	}

@@ -11,10 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestPromQLSteps runs range queries whose parameters and labels change from one step to the next.
 func TestPromQLSteps(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.push(at(0, 1, "wanted"), at(600, 2, "wanted"),
 		at(0, 10, "load", "host", "a"), at(600, 10, "load", "host", "a"), at(0, 30, "load", "host", "b"), at(600, 30, "load", "host", "b"),
@@ -33,6 +35,7 @@ func TestPromQLSteps(t *testing.T) {
 // TestPromQLStops starts a query that would take hours within one series. Its timeout, its client's
 // leaving and the node's shutdown must each end it. What cannot be ended must be refused.
 func TestPromQLStops(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	endless := instant("quantile_over_time(0.5, stddev_over_time(vector(time())[10d:1s])[10d:1s])", 0)

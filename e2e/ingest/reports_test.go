@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )
@@ -23,6 +24,7 @@ func (c client) otlp(resource, metrics string) string {
 // TestConflictingSamples sends repeats and other values for one series and time, within a request
 // and across requests. Only the other values may be rejected.
 func TestConflictingSamples(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c, stale := connect(t, s), math.Float64frombits(sample.StaleBits)
 	first := at(1, 1, "m") + at(2, math.NaN(), "m") + at(3, stale, "m")
@@ -39,6 +41,7 @@ func TestConflictingSamples(t *testing.T) {
 
 // TestDiscardedParts checks that a successful request names what it has not stored, and that the node counts it.
 func TestDiscardedParts(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c, field := connect(t, s), sampletest.Field
 	discarded := func(path, body string) string {
@@ -64,6 +67,7 @@ func TestDiscardedParts(t *testing.T) {
 
 // TestPermanentFailures checks that a sender is not asked to repeat a request that cannot succeed.
 func TestPermanentFailures(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec("CREATE DATABASE second")
 	c.exec("CREATE ROLE agent LOGIN; GRANT CREATE ON DATABASE fasti TO agent; GRANT CREATE ON SCHEMA public TO agent")

@@ -15,6 +15,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/prom/sample"
 )
 
@@ -48,6 +49,7 @@ func TestToolRoutes(t *testing.T) {
 
 // TestPanelsWithoutEngine compares the queries whose results bypass the engine with the same through it.
 func TestPanelsWithoutEngine(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.push(at(0, 1, "m", "k", "b"), at(30, 2, "m", "k", "b"), at(700, 3, "m", "k", "b"),
 		at(10, 4, "m", "k", "a"), at(45, math.Float64frombits(sample.StaleBits), "m", "k", "a"), at(100, 5, "m", "k", "a"))
@@ -62,6 +64,7 @@ func TestPanelsWithoutEngine(t *testing.T) {
 // TestOTLPSenders sends one counter from two workers without an instance ID. They must be told that they
 // collide, unless the worker is promoted to a label. A worker that takes over from another is no collision.
 func TestOTLPSenders(t *testing.T) {
+	gotest.Slow(t)
 	send := func(c client, host string, start, second, value int64) string {
 		return c.post(200, api+"otlp/v1/metrics", fmt.Sprintf(`{"resourceMetrics":[{"resource":{"attributes":[
 			{"key":"service.name","value":{"stringValue":"shop"}}, {"key":"worker.name","value":{"stringValue":%q}}, {"key":"zone","value":{"stringValue":"outer"}}]},
@@ -94,6 +97,7 @@ func TestOTLPSenders(t *testing.T) {
 // TestCommonLabels searches a gin index for terms that are each common but rare together, which must not
 // read the whole table.
 func TestCommonLabels(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	for _, options := range []string{"WITH (partitions = 1)", ""} {
 		c.exec(`DROP TABLE IF EXISTS s; CREATE TABLE s (id int PRIMARY KEY, labels jsonb, tags int[]) ` + options + `;

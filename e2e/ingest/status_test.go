@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestTriggerRefusesPoint lets a trigger raise various codes. Only a temporary failure may make the
 // sender repeat its request.
 func TestTriggerRefusesPoint(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec(`CREATE TABLE m (time timestamptz PRIMARY KEY, code text);
 		CREATE FUNCTION judge() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -35,6 +37,7 @@ func TestTriggerRefusesPoint(t *testing.T) {
 
 // TestPolicyRefusesPoint checks that row-level security costs only the points that it forbids.
 func TestPolicyRefusesPoint(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	c.exec(`CREATE TABLE m (time timestamptz PRIMARY KEY, v float8); ALTER TABLE m ENABLE ROW LEVEL SECURITY;
 		CREATE POLICY positive ON m USING (v > 0); CREATE ROLE agent LOGIN; GRANT ALL ON m TO agent`)
@@ -44,6 +47,7 @@ func TestPolicyRefusesPoint(t *testing.T) {
 
 // TestTagAndFieldOfOneName writes both in either order, and then each by itself.
 func TestTagAndFieldOfOneName(t *testing.T) {
+	gotest.Slow(t)
 	c := start(t)
 	const tag, field = "m,code=ok v=1 1\n", "m code=200i 2\n"
 	for _, first := range []string{tag + field, field + tag} {
@@ -61,6 +65,7 @@ func TestTagAndFieldOfOneName(t *testing.T) {
 
 // TestUnknownDatabase checks that an unknown name is counted, or refused on request.
 func TestUnknownDatabase(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	lenient, strict := connect(t, s), connect(t, fastitest.Start(t, "--in-memory", "--ingest-strict"))
 	for _, query := range []string{"", "db=fasti", "db=public&rp=autogen"} {
@@ -77,6 +82,7 @@ func TestUnknownDatabase(t *testing.T) {
 
 // TestHealthChecks asks a healthy node, a drained one, and one without a majority.
 func TestHealthChecks(t *testing.T) {
+	gotest.Slow(t)
 	nodes := fastitest.StartCluster(t).Nodes
 	first, second := connect(t, nodes[0].Server), connect(t, nodes[1].Server)
 	await := func(c client, path string, want int, text string) {

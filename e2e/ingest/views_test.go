@@ -8,12 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestViewHidesOtherMetrics reads a view with a condition that fails for the value of another metric.
 // It then removes the barrier, as an earlier release left it, and expects a restarted node to add it
 // without any write.
 func TestViewHidesOtherMetrics(t *testing.T) {
+	gotest.Slow(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	c := connect(t, s)
@@ -38,6 +40,7 @@ func TestViewHidesOtherMetrics(t *testing.T) {
 // TestViewsFollowNewTables renames the schema of the tables. All views must then read the new tables,
 // also those whose metrics get no samples. The log must name an edited view, which stays.
 func TestViewsFollowNewTables(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c, long := connect(t, s), strings.Repeat("long'", 20)
 	c.push(at(1, 1, "busy", "job", "a"), at(1, 1, long), at(1, 1, "edited", "job", "a"))

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // image is what the last stage of the Dockerfile says about running a container.
@@ -146,6 +147,7 @@ var testToken = strings.Repeat("5a", 32)
 
 // TestCompose runs the command lines of the compose file.
 func TestCompose(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	var file struct {
 		Services map[string]struct {
@@ -232,6 +234,7 @@ func (w *workload) pod(name string) containerSpec {
 
 // TestKubernetes runs the command lines and the probes of the Kubernetes manifest.
 func TestKubernetes(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	var nodes []containerSpec
 	var founder containerSpec

@@ -12,12 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const unitPath = "/usr/lib/systemd/system/fasti.service"
 
 // TestRelease runs the script of make dist on the test binary, and uses what it builds.
 func TestRelease(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	fastitest.Need(t, "dpkg-deb")
 	dist, unpacked := t.TempDir(), t.TempDir()

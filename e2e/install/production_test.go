@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // shellBlock matches an indented block of the checklist. Its first line says where it runs.
@@ -37,6 +38,7 @@ func newProductionMachine(t *testing.T, network *sandbox, index int, shared stri
 // The commands of docs/production.md, run as they stand, give a cluster that refuses clients without TLS or a
 // password, keeps an audit trail, can be restored from its backup, and survives the loss of a node.
 func TestGoingToProduction(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, "openssl", "pg_isready")
 	network, shared := newNetwork(t), t.TempDir()
 	repository, err := filepath.Abs(root)

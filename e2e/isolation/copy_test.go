@@ -10,11 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // COPY FROM that has waited for a change of its table takes rows for the table as it is then,
 // also when that is another storage: the client sends them but once.
 func TestCopyWaits(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := server(t)
 	var c [2]*pgx.Conn
@@ -50,6 +52,7 @@ func TestCopyWaits(t *testing.T) {
 
 // A session keeps the plan of its last COPY, but each COPY obeys the definitions and settings of its own time.
 func TestRepeatedCopy(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c, err := pgx.Connect(t.Context(), server(t)())
 	require.NoError(t, err)

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestDropChunksKeepsLaterRows: a writer that has waited for drop_chunks keeps its rows, although
 // their times are in the dropped range.
 func TestDropChunksKeepsLaterRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := serverWith(t, "--in-memory")
 	dropper, writer, watcher := newExpiryClient(t, dsn), newExpiryClient(t, dsn), newExpiryClient(t, dsn)
@@ -35,6 +37,7 @@ func TestDropChunksKeepsLaterRows(t *testing.T) {
 // TestDropChunksOfJoinedTableKeepsLaterRows: the same holds for a table that a continuous aggregate
 // joins, whose lock ends with the commit if the transaction drops chunks of another table too.
 func TestDropChunksOfJoinedTableKeepsLaterRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := serverWith(t, "--in-memory")
 	dropper, writer, watcher := newExpiryClient(t, dsn), newExpiryClient(t, dsn), newExpiryClient(t, dsn)
@@ -65,6 +68,7 @@ func TestDropChunksOfJoinedTableKeepsLaterRows(t *testing.T) {
 
 // A snapshot from before a drop of slices fails if it needs them, and goes on otherwise.
 func TestDroppedSlicesFailOlderSnapshots(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := serverWith(t, "--in-memory")
 	dropper, reader := newExpiryClient(t, dsn), newExpiryClient(t, dsn)
@@ -86,6 +90,7 @@ func TestDroppedSlicesFailOlderSnapshots(t *testing.T) {
 
 // Two serializable transactions each see both old rows, and remove one of them.
 func TestDropChunksIsSerializable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := serverWith(t, "--in-memory")
 	first, second := newExpiryClient(t, dsn), newExpiryClient(t, dsn)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // expiryClient is a connection of the tests of ttl_column. PostgreSQL has no such option, so the
@@ -74,6 +75,7 @@ func (c expiryClient) awaitStored(table string, n int) {
 }
 
 func TestExpiry(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	if *postgresFlag {
 		t.Skip("PostgreSQL has no ttl_column")

@@ -13,11 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Many connections insert and remove rows that refer to others, and those others, alone and in blocks, at both
 // levels. Whoever is refused hears why, and after each round no row refers to one that is not there.
 func TestNoOrphans(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const rounds, clients, each, parents = 12, 8, 6, 8
 	dsn := server(t)
@@ -49,6 +51,7 @@ func TestNoOrphans(t *testing.T) {
 
 // Statements that skip the check of a foreign key, or lock the referenced row with one request, still refuse every orphan.
 func TestReferenceShortcuts(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	inBothPlaces(t, func(t *testing.T, dsn func() string) {
 		owner := dial(t, dsn())
@@ -99,6 +102,7 @@ func TestReferenceShortcuts(t *testing.T) {
 // In a cluster, autocommit statements leave their references to the commit. They race here with deletes of the
 // referenced rows, which lie in the same group or in several others.
 func TestReferencesCheckedAtCommit(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	turn := 0

@@ -12,11 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Workers call a function that claims a job and updates a counter which they all share. No call
 // fails, and neither restarts nor the exception handler repeat or lose an effect.
 func TestQueueInFunction(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const jobs, clients = 300, 8
 	dsn := serverWith(t, "--in-memory")
@@ -78,6 +80,7 @@ func connectForNotices(t *testing.T, dsn string, notices *[]string) *pgx.Conn {
 
 // These are the parts of a call that only a driver sees.
 func TestFunctionsOnTheWire(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	var notices []string
 	ctx := t.Context()

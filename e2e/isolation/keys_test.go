@@ -11,12 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Many connections insert the same keys at the same time, alone and in blocks, some of which
 // are rolled back, into a key and into a unique index. Each key has exactly one winner, whose
 // row is there; all others hear of a duplicate.
 func TestOneWinner(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const clients, keys = 16, 60
 	dsn := server(t)
@@ -86,6 +88,7 @@ func TestOneWinner(t *testing.T) {
 // Many connections count words by INSERT … ON CONFLICT DO UPDATE, beginning without a row:
 // none of them gets an error, and none of their counts is lost.
 func TestUpserts(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const clients, each, words = 16, 60, 5
 	dsn := server(t)

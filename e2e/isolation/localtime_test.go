@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Each statement that makes an option name a timestamp without time zone warns once that it is read as UTC.
 func TestWarnsOfLocalDeadlines(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	config, err := pgconn.ParseConfig(fastitest.Start(t, "--in-memory").DSN())
 	require.NoError(t, err)

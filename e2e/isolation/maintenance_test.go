@@ -9,10 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestBesideMaintenance keeps transactions open while another session validates, packs or rebuilds.
 func TestBesideMaintenance(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	inBothPlaces(t, func(t *testing.T, dsn func() string) {
 		t.Run("validation", func(t *testing.T) { testValidationBesideDDL(t, dsn) })

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // subscriber is a connection that keeps the notifications that it has read.
@@ -90,6 +91,7 @@ func TestNotify(t *testing.T) {
 // A statement first makes cursors WITH HOLD read their rows. Its restart must keep their notifications,
 // because the cursors do not run again.
 func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := serverWith(t, "--in-memory")
 	a, other := newSubscriber(t, dsn()), newExpiryClient(t, dsn)
@@ -116,6 +118,7 @@ func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
 // Writers of one row conflict, so their statements are rerun. Only the run that commits may notify.
 // The listener sends statements of its own meanwhile, which race with its wake-ups.
 func TestNotifyUnderContention(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const writers, rounds = 4, 40
 	dsn := serverWith(t, "--in-memory")
@@ -154,6 +157,7 @@ func TestNotifyUnderContention(t *testing.T) {
 
 // Waking a session for a notification must not disable its idle_session_timeout.
 func TestNotifyKeepsIdleTimeout(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := serverWith(t, "--in-memory")
 	listener, sender := newSubscriber(t, dsn()), newSubscriber(t, dsn())

@@ -13,11 +13,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Transactions that take their rows in ascending order never deadlock. Each upserts a sorted set of keys, of which
 // some are new, or locks the rows that match a condition which others keep changing.
 func TestOrderedLocksNeverDeadlock(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dsn := serverWith(t, "--in-memory")
 	for i, create := range []string{
@@ -68,6 +70,7 @@ func TestOrderedLocksNeverDeadlock(t *testing.T) {
 // A restarted statement that has to wait for an earlier row gives back its own locks, but not those of the
 // transaction's earlier statements.
 func TestRestartGivesBackOnlyItsLocks(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--in-memory")
 	first, second, waiter := s.Connect(t), s.Connect(t), s.Connect(t)

@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestSnapshotsAndPartitions changes the partitions of a table under open snapshots. Every way to
 // read the table must then fail, unless the change leaves the snapshot's rows where they are sought.
 func TestSnapshotsAndPartitions(t *testing.T) {
+	gotest.Slow(t)
 	inBothPlaces(t, func(t *testing.T, dsn func() string) {
 		reader, owner := dial(t, dsn()), dial(t, dsn())
 		const setup = `DROP SCHEMA IF EXISTS p CASCADE; CREATE SCHEMA p; SET search_path = p;

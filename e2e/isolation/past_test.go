@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // contents lists what a table of int8 pairs holds, read with some clause behind FROM and WHERE.
@@ -33,6 +34,7 @@ func contents(t *testing.T, c *pgx.Conn, query string) string {
 // AS OF SYSTEM TIME shows a table as it was at every moment that is asked for, by scans, by its key and
 // by an index, from versions and from columns, in a statement and in a block, also after a restart.
 func TestPast(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--data", t.TempDir())
 	c := s.Connect(t)
@@ -82,6 +84,7 @@ func TestPast(t *testing.T) {
 
 // What AS OF SYSTEM TIME cannot do is refused.
 func TestNoPast(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartSuite(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE q (k int PRIMARY KEY, v int); CREATE TABLE r (k int)")

@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A portal that has failed while another statement took its rows does not begin anew.
 func TestFailedPortal(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--in-memory")
 	a, b := s.Connect(t), s.Connect(t)
@@ -26,6 +28,7 @@ func TestFailedPortal(t *testing.T) {
 
 // A block that was planning without a newer index, and has failed, refuses to describe a statement and goes on.
 func TestDescribeInFailedBlock(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--in-memory")
 	a, b := s.Connect(t), s.Connect(t)
@@ -68,6 +71,7 @@ func send(t *testing.T, c *pgx.Conn, messages ...pgproto3.FrontendMessage) (code
 // A portal with a row limit locks rows and calls functions only for the rows that it has sent. A
 // second connection counts the rows that are still free.
 func TestPortalRunsOnDemand(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--in-memory")
 	a, b := s.Connect(t), s.Connect(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // server starts what the flags ask for, on disk. Each connection calls dsn, which in a cluster names
@@ -57,6 +58,7 @@ func workers(t *testing.T, dsn func() string, n int, f func(ctx context.Context,
 //
 // With 64 connections and 100,000 jobs: go test ./e2e/isolation -run TestClaims -full -v
 func TestClaims(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	jobs, clients := 5000, 16
 	if *fullFlag {
@@ -140,6 +142,7 @@ func TestClaims(t *testing.T) {
 // Increments in blocks and alone, of few rows by many connections, are all counted. Who
 // is told of a deadlock tries again.
 func TestIncrements(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const n, each, rows = 16, 40, 4
 	dsn := server(t)

@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Transactions take their snapshots while a statement replaces the rows of a table. When they read again
 // afterwards, each gets its first answer or 40001 (serialization_failure).
 func TestSnapshotBesideReplacedRows(t *testing.T) {
+	gotest.Slow(t)
 	servers := fastitest.StartSuite(t, "--data", t.TempDir())
 	writer, readers := servers.Connect(t), make([]*pgx.Conn, 12)
 	for i := range readers {

@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // An UPDATE that has waited for a row begins again, also if its RETURNING has more than the server keeps before it sends.
 func TestLongReturning(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const update = `UPDATE t SET n = n + 1 RETURNING repeat('x', 1000)`
 	for name, sql := range map[string]string{"alone": update, "in a block": "BEGIN; " + update + "; COMMIT"} {
@@ -28,6 +30,7 @@ func TestLongReturning(t *testing.T) {
 
 // So does one that is alone, of whose rows the client wants the first only.
 func TestLimitedReturning(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	afterWait(t, func(c *pgx.Conn) (err error) {
 		f := c.PgConn().Frontend()

@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestSerializable runs on one node, and on a cluster where the two sessions use different nodes.
 func TestSerializable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	inBothPlaces(t, func(t *testing.T, dsn func() string) {
 		t.Run("what conflicts", func(t *testing.T) { testReadConflicts(t, dsn) })

@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestSharedSnapshots covers exported snapshots and pg_current_snapshot, on one node and across nodes.
 func TestSharedSnapshots(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	inBothPlaces(t, func(t *testing.T, dsn func() string) {
 		t.Run("export", func(t *testing.T) { testExport(t, dsn) })

@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // transaction_timeout ends a session and frees its rows wherever the client stalls. Each client locks a row,
 // sends some messages without a Sync, and then neither sends nor reads.
 func TestTransactionTimeoutEndsStalledClient(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--in-memory")
 	other := s.Connect(t)
@@ -41,6 +43,7 @@ func TestTransactionTimeoutEndsStalledClient(t *testing.T) {
 // With client_connection_check_interval, a statement ends when its client has gone, whether it waits for a
 // lock or sleeps. Its changes are not committed.
 func TestStatementEndsWithItsClient(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.StartSuite(t, "--in-memory")
 	holder := s.Connect(t)

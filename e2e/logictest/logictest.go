@@ -5,7 +5,7 @@
 // # Format
 //
 // A file is a list of records, separated by blank lines; # starts a comment line.
-// Each file runs in one session on an empty database, once for each configuration.
+// Each file runs in one session on an empty database, three times: as it is, in small batches, and spilling.
 // The files share a server. A file that depends on more, such as the IDs or the
 // counters of a new server, says so with a comment line that begins with
 // "# needs a new server".

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var recordFlag = flag.Bool("record", false, "write the results of PostgreSQL 15 into the files")
@@ -28,17 +28,24 @@ func files(t *testing.T) []string {
 	return list
 }
 
-// configurations are the ways in which every file is run, by name: start-up
-// parameters of the connection.
-var configurations = map[string]map[string]string{
-	"default": {},
-	"batch=3": {"fasti.batch_rows": "3"}, // every operator meets the borders of batches
-	"spill":   {"fasti.spill": "on"},     // nothing stays in memory that need not
+// TestFiles runs every file and compares each outcome with the recorded one.
+func TestFiles(t *testing.T) { runFiles(t, nil) }
+
+// The outcomes stay the same when every operator meets the borders of batches.
+func TestFilesInSmallBatches(t *testing.T) {
+	gotest.Slow(t)
+	runFiles(t, map[string]string{"fasti.batch_rows": "3"})
 }
 
-// TestFiles runs every file in every configuration and compares each outcome with the recorded one.
+// The outcomes stay the same when nothing stays in memory that need not.
+func TestFilesSpilling(t *testing.T) {
+	gotest.Slow(t)
+	runFiles(t, map[string]string{"fasti.spill": "on"})
+}
+
+// runFiles runs every file on a connection with the given start-up parameters.
 // The files share servers, because starting one takes longer than most files do.
-func TestFiles(t *testing.T) {
+func runFiles(t *testing.T, parameters map[string]string) {
 	total := 0
 	shared := sharedServers{owner: t}
 	for _, file := range files(t) {
@@ -47,20 +54,15 @@ func TestFiles(t *testing.T) {
 		records, err := parse(string(text))
 		require.NoError(t, err, file)
 		name := strings.TrimSuffix(filepath.Base(file), ".slt")
-		for _, configuration := range slices.Sorted(maps.Keys(configurations)) {
-			if testing.Short() && configuration != "default" {
-				continue // they would triple the time
+		t.Run(name, func(t *testing.T) {
+			var dsn string
+			if needsNewServer.Match(text) {
+				dsn = fastitest.StartSuite(t, "--in-memory").DSN()
+			} else {
+				dsn = shared.take(t)
 			}
-			t.Run(name+"/"+configuration, func(t *testing.T) {
-				var dsn string
-				if needsNewServer.Match(text) {
-					dsn = fastitest.StartSuite(t, "--in-memory").DSN()
-				} else {
-					dsn = shared.take(t)
-				}
-				total += runRecords(t, dsn, file, records, configurations[configuration])
-			})
-		}
+			total += runRecords(t, dsn, file, records, parameters)
+		})
 	}
 	t.Logf("%d records", total)
 }

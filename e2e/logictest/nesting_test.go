@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // storedKinds are the kinds of stored SQL. create stores the text expression <x> in objects whose names
@@ -43,6 +44,7 @@ var storedKinds = []struct{ name, create, use string }{
 // Each text reports what its names mean and whose policies apply, before and after the text within it.
 // The answers must be PostgreSQL's, also when one of the roles lacks a privilege.
 func TestNestedStoredSQL(t *testing.T) {
+	gotest.Slow(t)
 	var servers []*pgx.Conn
 	for _, dsn := range []string{fastitest.StartPostgres(t), fastitest.Start(t, "--in-memory").DSN()} {
 		conn, err := pgx.Connect(t.Context(), dsn)

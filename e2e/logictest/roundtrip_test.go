@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -25,7 +26,8 @@ var (
 // TestRoundTrips runs files in a second database. While their objects exist, it restores a backup and
 // a dump, and compares both with the original. make round-trips runs all files.
 func TestRoundTrips(t *testing.T) {
-	if testing.Short() || fastitest.SuiteNodes() > 0 {
+	gotest.Slow(t)
+	if fastitest.SuiteNodes() > 0 {
 		t.Skip("starts three single nodes for each file")
 	}
 	list, ran := files(t), 0

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // steps adds to each row of p the previous value, the seconds since the previous row, and the value
@@ -60,6 +61,7 @@ var formulas = map[string][][2]string{
 // TestSummariesMatchPlainSQL loads random series in random order. It compares the accessors with
 // plain SQL, for summaries made directly, by rollups of stored rollups, and as window functions.
 func TestSummariesMatchPlainSQL(t *testing.T) {
+	gotest.Slow(t)
 	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
 	exec := func(sql string) {
 		_, err := conn.Exec(t.Context(), sql)

@@ -39,9 +39,7 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 // TestExamples runs the SQL examples of each page with psql and compares their output. Any
 // version of psql will do, so make test runs them too if there is one.
 func TestExamples(t *testing.T) {
-	if exec.CommandContext(t.Context(), "psql", "--version").Run() != nil {
-		fastitest.Need(t, "psql")
-	}
+	fastitest.Need(t, "psql")
 	for _, page := range pages(t) {
 		text := read(t, page)
 		examples := example.FindAllStringSubmatchIndex(text, -1)

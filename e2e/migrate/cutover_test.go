@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // testFailedCutover lets --finish fail at a trigger, and then lets a writer return during its last step.
@@ -98,6 +99,7 @@ func testStrayByte(t *testing.T, p pair) {
 // TestCommitsOutOfOrder lets a commit wait for a missing standby, so that a snapshot sees only a later
 // one. No position of the log matches that snapshot, and the command must take another.
 func TestCommitsOutOfOrder(t *testing.T) {
+	gotest.Slow(t)
 	postgres := fastitest.StartPostgres(t, "-c", "wal_level=logical", "-c", "synchronous_standby_names=missing", "-c", "synchronous_commit=local")
 	p := newPair(t, postgres, fastitest.Start(t, "--in-memory"), "reordered")
 	p.source.run(t, "CREATE TABLE orders (id int PRIMARY KEY)")

@@ -6,10 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The defaults of the source's server become those of the target database, even if the migrating role has its own.
 func TestServerDefaults(t *testing.T) {
+	gotest.Slow(t)
 	postgres := fastitest.StartPostgres(t, "-c", "default_transaction_isolation=serializable")
 	p := newPair(t, postgres, fastitest.Start(t, "--in-memory"), "defaults")
 	for _, sql := range []string{

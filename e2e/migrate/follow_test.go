@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A follower is a fasti migrate in the background.
@@ -176,6 +177,7 @@ func onBothVersions(t *testing.T, test func(t *testing.T, postgres, pgDump strin
 
 // TestFollow follows several databases of each version of PostgreSQL into one node.
 func TestFollow(t *testing.T) {
+	gotest.Slow(t)
 	onBothVersions(t, func(t *testing.T, postgres, pgDump string) {
 		fasti := fastitest.Start(t, "--data", t.TempDir())
 		for _, c := range []struct {
@@ -437,6 +439,7 @@ func testEncodingAndWayBack(t *testing.T, p pair) {
 // TestFollowNeedsLogicalLog checks the advice for a source with unfit settings, and the refusal of
 // tiered chunks. A table stands in for the catalog of TimescaleDB.
 func TestFollowNeedsLogicalLog(t *testing.T) {
+	gotest.Slow(t)
 	postgres := fastitest.StartPostgres(t, "-c", "max_replication_slots=1", "-c", "synchronous_standby_names=*", "-c", "synchronous_commit=local")
 	p := newPair(t, postgres, fastitest.Start(t, "--in-memory"), "plain")
 	out := p.migrate(t, 1, "--follow", "--check")

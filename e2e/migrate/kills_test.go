@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var killsFlag = flag.Int("kills", 0, "how often TestFollowUnderKills kills the command, and how often the manager")
@@ -63,6 +64,7 @@ func startRiver(t *testing.T, dsn string) (stop func()) {
 // at random moments, and the manager while the command runs. No write on the source may fail, and all
 // tables must end up equal.
 func TestFollowUnderKills(t *testing.T) {
+	gotest.Slow(t)
 	if *killsFlag == 0 {
 		t.Skip("make follow-kills runs it")
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func TestMain(m *testing.M) { fastitest.Main(m) }
@@ -124,6 +125,7 @@ func (p pair) killAtGate(t *testing.T) {
 
 // TestFromPostgres migrates several databases of one PostgreSQL server into one node.
 func TestFromPostgres(t *testing.T) {
+	gotest.Slow(t)
 	postgres, fasti := fastitest.StartPostgres(t), fastitest.Start(t, "--data", t.TempDir())
 	for _, c := range []struct {
 		name string

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -162,6 +163,7 @@ func (p pair) requireSameAccess(t *testing.T) {
 // grants. The source is the model: none of its statements may fail or wait long, and the exit status 0
 // must mean that the target has the same rows, schema and access.
 func TestModel(t *testing.T) {
+	gotest.Slow(t)
 	t.Run("everything", func(t *testing.T) {
 		checkHistory(t, func(t *testing.T, p pair, w *workload) {
 			for _, step := range commandSteps {

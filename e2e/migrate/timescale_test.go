@@ -13,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // timescale starts a node, and returns a function that creates a database on it and on TimescaleDB.
@@ -40,6 +41,7 @@ func timescale(t *testing.T, flags ...string) (newDatabases func() pair) {
 // TestFromTimescaleDB moves compressed hypertables, expired buckets and jobs. It kills the command
 // after the buckets have moved, and lets the source change and drop chunks before it resumes.
 func TestFromTimescaleDB(t *testing.T) {
+	gotest.Slow(t)
 	newDatabases := timescale(t)
 	p := newDatabases()
 	p.source.runFile(t, "testdata/timescale.sql")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const (
@@ -33,6 +34,7 @@ func awaitSend(t *testing.T, conn *pgx.Conn, code string) {
 
 // A full table refuses every kind of insert through every node, also after a crash. Other writes go on, and make room again.
 func TestQuota(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--data", t.TempDir())
 	conn := suite.Connect(t)
@@ -83,6 +85,7 @@ func TestQuotaCountsOwnRows(t *testing.T) {
 
 // A full table comes back whole and with its quota from a dump, a backup and undrop. The settings of a dump free only the owner.
 func TestQuotaInCopies(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, "pg_dump", "psql")
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // recipes has the statements that docs/queue-recipes.md prepares, by their names.
@@ -203,6 +204,7 @@ func (b *broker) consume(ctx context.Context, conn *pgx.Conn, tenants []string) 
 // Producers and 16 consumers run the manual's recipes on three nodes, of which the queue's leader is killed twice. Each message
 // is then handled once or is a dead letter, those of a key are in order, and a recurring one has kept to its times.
 func TestRecipesUnderFailures(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
 	conn := cluster.Connect(t)

@@ -4,12 +4,14 @@ import (
 	"testing"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const listed = "SELECT is_total, due_by, length, is_exact, extract(epoch FROM oldest_due)::int FROM fasti.queues"
 
 // fasti.queues shows lengths and oldest due times through any node, and says so where it has stopped counting.
 func TestQueuesView(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	conn := suite.Connect(t)

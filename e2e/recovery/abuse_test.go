@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // memoryMax is what the server may use whatever clients send it.
@@ -32,6 +33,7 @@ func message(typ byte, body string) []byte {
 // connection of its own, and asks after each whether the server still answers. Its
 // memory must stay small.
 func TestAbuse(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory")
 	send := func(name string, chunks ...[]byte) {
@@ -93,6 +95,7 @@ func TestAbuse(t *testing.T) {
 // TestVanishDuringCopy drops the connection in the middle of a COPY of many rows:
 // nothing of it stays, and the next client is served.
 func TestVanishDuringCopy(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory")
 	_, err := s.Connect(t).Exec(t.Context(), "CREATE TABLE m (ts timestamp, k int)")
@@ -116,6 +119,7 @@ func TestVanishDuringCopy(t *testing.T) {
 // TestMalformedCSV: the error names line and column as PostgreSQL does, and
 // nothing of that COPY stays.
 func TestMalformedCSV(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory")
 	conn := s.Connect(t)

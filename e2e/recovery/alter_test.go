@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const alteredTables = `CREATE DOMAIN label AS text; CREATE DOMAIN moment AS timestamptz DEFAULT now();
@@ -29,6 +30,7 @@ func execAll(t *testing.T, c *pgx.Conn, sql string) {
 // ALTER TABLE reads no rows where the definitions prove its outcome, by the server's count of examined
 // rows. Similar statements that have no such proof still find the row that is wrong.
 func TestAlterTableReadsNoRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	check := func(cond string) string { return "ALTER TABLE t ADD CONSTRAINT k CHECK (" + cond + ")" }
@@ -108,6 +110,7 @@ func TestAlterTableReadsNoRows(t *testing.T) {
 
 // A new primary key rewrites a table only if its rows or indexes must be stored otherwise.
 func TestPrimaryKeyKeepsRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	const unique, using = "CREATE UNIQUE INDEX i ON t ", "ADD PRIMARY KEY USING INDEX i"
@@ -148,6 +151,7 @@ func TestPrimaryKeyKeepsRows(t *testing.T) {
 // A change between timestamp and timestamptz reads no rows in UTC, whether they are packed or not. Other zones and
 // expressions over the column need a rewrite. The values are the same either way.
 func TestZoneChangeKeepsRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	const both = "ALTER ts TYPE timestamptz, ALTER seen TYPE timestamptz USING seen::timestamptz"
@@ -195,6 +199,7 @@ func TestZoneChangeKeepsRows(t *testing.T) {
 
 // ATTACH and DETACH PARTITION check foreign keys without reading the other partitions. Row security hides no violation.
 func TestPartitionChecksOnlyItsKeys(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	execAll(t, c, `CREATE ROLE app; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
@@ -220,6 +225,7 @@ func TestPartitionChecksOnlyItsKeys(t *testing.T) {
 
 // VALIDATE CONSTRAINT reads the rows beside an open writer, and does not read them again under its lock.
 func TestValidateBesideWriters(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory")
 	c, writer := s.Connect(t), s.Connect(t)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/storage/store"
 )
 
@@ -37,6 +38,7 @@ func liveHeap(t *testing.T, s *fastitest.Server) float64 {
 // With all caches in use at once, a node has at most 1.1 times --cache more memory than when it was empty.
 // The test measures between statements, because those have a budget of their own.
 func TestFullCaches(t *testing.T) {
+	gotest.Slow(t)
 	if !*fillsCaches {
 		t.Skip("needs -full-caches")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // runCheck runs fasti check on a data directory and returns what it printed.
@@ -46,6 +47,7 @@ func contents(t *testing.T, dir string) map[string][32]byte {
 // TestCheck verifies a directory as kill -9 leaves it, which stays as it is, and finds a
 // damaged file in it. A query that needs a damaged block gets XX001, others go on.
 func TestCheck(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	s := fastitest.Start(t, "--data", dir)
@@ -150,6 +152,7 @@ func damage(t *testing.T, dir string, content []byte, n int) (name string) {
 
 // The storage that a rewrite has replaced stays for the table's history. fasti check must not take it for damage.
 func TestCheckAfterRewrite(t *testing.T) {
+	gotest.Slow(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	c := s.Connect(t)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // nodes are the processes of one cluster; each keeps its directory and its address over restarts.
@@ -188,6 +189,7 @@ func TestCluster(t *testing.T) {
 // A node that is left alone while clients change the catalog stops in order when it is told to, though
 // nobody can tell it what became of their commits.
 func TestStopAlone(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	serving := c.Nodes[c.Manager(t)]

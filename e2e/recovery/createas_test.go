@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestKillDuringCreateTableAs kills the server while CREATE TABLE AS runs, and when it
 // was acknowledged: the table is there with all its rows, or nothing of it is.
 func TestKillDuringCreateTableAs(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // fate is what a client knows of a transaction.
@@ -307,6 +309,7 @@ func (a *audit) describe(node int) string {
 // history is a line for each transaction: what it appends (+) and reads (=) by key, ! if it was refused, ? if
 // its fate is unknown. All are at once, unless a line says "later". The last reads everything.
 func TestExamine(t *testing.T) {
+	gotest.Slow(t)
 	for _, c := range []struct{ name, history, want string }{
 		{"serial", "x+1 | x=1 x+2 | x=1,2", ""},
 		{"own writes", "x= x+1 x=1 x+2 x=1,2 | x=1,2", ""},

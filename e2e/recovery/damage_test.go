@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -174,6 +175,7 @@ func newVariedSpecimen(t *testing.T) *specimen {
 // TestRandomDamage flips a bit, or overwrites a sector, at random places of a crashed node. The node must never
 // give wrong rows, and fasti recover must report each row that it loses. make flips runs many trials.
 func TestRandomDamage(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	x := newVariedSpecimen(t)
 	for trial := range 2 * *damageTrials {
@@ -221,6 +223,7 @@ func rewrite(t *testing.T, path string, edit func(content []byte)) {
 
 // TestChosenDamage damages particular places, and bounds what is lost.
 func TestChosenDamage(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	mark := make([]byte, 64)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(mark)
@@ -292,6 +295,7 @@ func TestChosenDamage(t *testing.T) {
 // TestBlankManifestEnd blanks all records of the store's manifest that list files, after the log has dropped their rows.
 // Neither a start nor fasti recover may cost a file, so the node has all rows once the manifest is back.
 func TestBlankManifestEnd(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s, err := startOn(t, dir)

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
@@ -22,7 +23,10 @@ import (
 // there afterwards or not at all, those that were acknowledged are there, and no
 // statement ever sees a table without its note. In the end the metadata store has no
 // draft and no shard of a table that there is not.
-func TestKillDuringMigrations(t *testing.T) { inAllPlaces(t, testKillDuringMigrations) }
+func TestKillDuringMigrations(t *testing.T) {
+	gotest.Slow(t)
+	inAllPlaces(t, testKillDuringMigrations)
+}
 
 func testKillDuringMigrations(t *testing.T, s place) {
 	_, err := s.Connect(t).Exec(t.Context(), "CREATE TABLE note (id int8 PRIMARY KEY, made bool)")

@@ -18,12 +18,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestFullDisk fills a small disk: what would grow is refused, what frees space and what
 // reads goes on, and writes go on by themselves when there is space. When others take the
 // last space the server stops in good order and starts again on its ballast.
 func TestFullDisk(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1g"); err != nil {
@@ -119,6 +121,7 @@ func TestFullDisk(t *testing.T) {
 // TestKeptTablesGiveWay takes the space of a disk until it is short of twice the mark at which writes are
 // refused. Kept tables must then be dropped, and no further ones kept.
 func TestKeptTablesGiveWay(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1g"); err != nil {
@@ -146,6 +149,7 @@ func TestKeptTablesGiveWay(t *testing.T) {
 // TestFullDiskOfAnother fills the disk of one node. It pauses its replicas before it has to stop, writes
 // go on without it, and it catches up when it has room again.
 func TestFullDiskOfAnother(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	at := (c.Manager(t) + 1) % len(c.Nodes)

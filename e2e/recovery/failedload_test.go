@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The shards that a failed load has created go away without anybody asking for it, and the rows of
 // the table stay.
 func TestFailedLoadLeavesNoShards(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE TABLE daily (ts timestamptz NOT NULL, v int); INSERT INTO daily VALUES ('1900-03-01', 7)`)

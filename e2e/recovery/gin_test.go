@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // ginTables makes the same random changes to a table with gin indexes and to one without.
@@ -157,6 +158,7 @@ var ginLayouts = [][2]string{
 
 // A table with gin indexes gives the answers of one without, and its entries pass fasti check.
 func TestGinIndexesChangeNoAnswer(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
@@ -171,6 +173,7 @@ func TestGinIndexesChangeNoAnswer(t *testing.T) {
 }
 
 func TestGinIndexesOnCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	cluster := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	g := ginTables{t: t, conn: cluster.Nodes[1].Connect(t), random: rand.New(rand.NewPCG(2, 0))}

@@ -10,11 +10,16 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestHeap writes rows without a key in batches of many, which come to rest in segments (VACUUM),
 // are changed and removed there as a whole, and read by all ways that there are.
-func TestHeap(t *testing.T) { inAllPlaces(t, testHeap) }
+func TestHeap(t *testing.T) {
+	gotest.Slow(t)
+	inAllPlaces(t, testHeap)
+}
 
 func testHeap(t *testing.T, s place) {
 	_, err := s.Connect(t).Exec(t.Context(), `CREATE TABLE heap (ts timestamp NOT NULL, batch int8, i int8, v int8)`)

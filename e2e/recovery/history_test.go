@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // What a table's gc_ttl keeps is there after another node has taken over, though all of them have
 // removed what nobody keeps.
 func TestHistoryOutlivesNode(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartCluster(t)
 	conn := c.Connect(t)

@@ -13,12 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // No query text, however hostile, stops the server or takes more memory than its
 // limits: each is answered by rows or by an error of the classes for limits, in
 // bounded time, and the connection goes on.
 func TestHostileQueries(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	exec := func(sql string) string {

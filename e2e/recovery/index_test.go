@@ -14,11 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestIndexBesideWriters makes indexes of each kind concurrently, while clients insert, change, move and delete rows,
 // alone and in blocks. None of them fails, and in the end all entries fit their rows.
 func TestIndexBesideWriters(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const rows, writers = 30000, 4
 	s := startServer(t)
@@ -78,6 +80,7 @@ func TestIndexBesideWriters(t *testing.T) {
 // TestKillDuringIndex kills the server while an index is being built. The next one goes on with it: it completes one
 // that the rows allow, and drops one that they do not.
 func TestKillDuringIndex(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const rows = 100000
 	s := startServer(t)

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // A queue delivers each message once, in order and with its body, while its journal is evicted,
 // replayed after kill -9, settled and sealed, and while an index comes and goes.
 func TestJournaledQueue(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	for name, table := range map[string]string{
 		"regular":     "due int8, PRIMARY KEY (id))",

@@ -12,11 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Messages of up to 16 MiB are stored, changed within a savepoint, and there when the node that
 // took them is lost. Longer ones, and long keys, are refused by name.
 func TestLargeRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
 	c := cluster.Connect(t)
@@ -52,6 +54,7 @@ func TestLargeRows(t *testing.T) {
 
 // With copy_from_atomic = off, the batches fit the smallest limit, whatever the shape of the rows.
 func TestCopyInPiecesUnderSmallLimit(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory", "--max-txn-bytes", "1MiB").Connect(t)
 	for _, table := range []struct {
@@ -80,6 +83,7 @@ func TestCopyInPiecesUnderSmallLimit(t *testing.T) {
 // A COPY of more than a transaction may write is refused whole, and goes in with copy_from_atomic = off. When that
 // fails it tells how many rows are committed.
 func TestCopyInPieces(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory", "--max-txn-bytes", "16MiB")
 	config, err := pgx.ParseConfig(s.DSN())

@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var skewsClocks = flag.Bool("storm-clocks", false, "TestLargeTransfers builds e2e/sicknode, runs it instead of the server, and also skews clocks")
@@ -35,6 +36,7 @@ const bulkRows, spareRows = 8000, 100
 //
 // For longer, and with skewed clocks: make storm.
 func TestLargeTransfers(t *testing.T) {
+	gotest.Slow(t)
 	var program string
 	if *skewsClocks {
 		program = filepath.Join(t.TempDir(), "sicknode")

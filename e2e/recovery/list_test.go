@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestSnapshotIsolation appends to lists and reads them in transactions that are REPEATABLE READ, or a single
@@ -20,11 +22,13 @@ import (
 //
 // For longer: make storm
 func TestSnapshotIsolation(t *testing.T) {
+	gotest.Slow(t)
 	inAllPlaces(t, func(t *testing.T, s place) { testLists(t, s, pgx.RepeatableRead) })
 }
 
 // TestSerializable is TestSnapshotIsolation under SERIALIZABLE. Its history must have no cycle at all.
 func TestSerializable(t *testing.T) {
+	gotest.Slow(t)
 	inAllPlaces(t, func(t *testing.T, s place) { testLists(t, s, pgx.Serializable) })
 }
 

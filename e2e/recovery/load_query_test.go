@@ -7,10 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // INSERT … SELECT fills an empty table beyond --max-txn-bytes, all at once or not at all.
 func TestQueryFillsEmptyTable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	spec := fastitest.NodeSpec{Args: []string{"--max-txn-bytes", "1MiB"}}
 	var conn *pgx.Conn

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // loadRows rows of loadData are about three times the limit of a transaction in these tests.
@@ -48,6 +49,7 @@ func (l loader) requireRows(n int) {
 
 // A COPY into an empty table may exceed --max-txn-bytes, and is still atomic.
 func TestLoadOfEmptyTable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	flags := []string{"--max-txn-bytes", loadLimit}
 	t.Run("one node", func(t *testing.T) {
@@ -110,6 +112,7 @@ func testLoads(t *testing.T, l, other loader) {
 
 // Readers see none of the rows of an unfinished load, and neither does a restart.
 func TestKillDuringLoad(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	flags := []string{"--data", t.TempDir(), "--max-txn-bytes", loadLimit}
 	s := fastitest.Start(t, flags...)

@@ -12,10 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // More endless statements than cores wait for their turns, show that, and can still be cancelled.
 func TestLongStatementsTakeTurns(t *testing.T) {
+	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -43,6 +45,7 @@ func TestLongStatementsTakeTurns(t *testing.T) {
 
 // Statements that name a few keys read only those rows, by the server's own count of examined rows.
 func TestFewKeysReadFewRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	const rows = 5000
 	fill := fmt.Sprintf("INSERT INTO parent SELECT g FROM generate_series(1, %d) g", rows)

@@ -9,11 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Many connections send a large parameter at once, and keep it for a moment. With their copies they need four
 // times the node's memory. They must take turns, so that the node stays near its limit.
 func TestLargeParametersTakeTurns(t *testing.T) {
+	gotest.Slow(t)
 	const clients, size, limit = 16, 32 << 20, 256 << 20
 	server := fastitest.Start(t, "--in-memory", "--max-memory", "256MiB")
 	value := [][]byte{[]byte(strings.Repeat("x", size))}
@@ -38,6 +40,7 @@ func TestLargeParametersTakeTurns(t *testing.T) {
 // What a connection makes of a large message counts too: an unnamed statement that stays, and the
 // work of reading an array.
 func TestLargeMessagesAreCounted(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--in-memory", "--max-memory", "256MiB")
 	first := server.Connect(t).PgConn()
 	array := [][]byte{[]byte("{" + strings.Repeat("1,", 8<<20) + "1}")}

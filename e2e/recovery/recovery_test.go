@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestKillAfterCopy kills the server with SIGKILL the moment a COPY over many
@@ -69,7 +70,10 @@ func TestKillAfterCopy(t *testing.T) {
 // each statement writes three rows into different slices, so into different groups.
 // Every acknowledged statement is there with all its rows, and no statement is there in
 // part.
-func TestKillDuringInserts(t *testing.T) { inAllPlaces(t, testKillDuringInserts) }
+func TestKillDuringInserts(t *testing.T) {
+	gotest.Slow(t)
+	inAllPlaces(t, testKillDuringInserts)
+}
 
 func testKillDuringInserts(t *testing.T, s place) {
 	_, err := s.Connect(t).Exec(t.Context(), "CREATE TABLE r (ts timestamptz NOT NULL, id int8, part int)")

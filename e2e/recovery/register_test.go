@@ -17,6 +17,8 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // access is one statement about the row of a key. A row's value is never 0, which stands for no row.
@@ -71,7 +73,10 @@ var register = porcupine.Model{
 // answer may stand anywhere later, or never take effect, which is as if it stood behind all others.
 //
 // For longer: make storm
-func TestLinearizable(t *testing.T) { inAllPlaces(t, testLinearizable) }
+func TestLinearizable(t *testing.T) {
+	gotest.Slow(t)
+	inAllPlaces(t, testLinearizable)
+}
 
 func testLinearizable(t *testing.T, s place) {
 	_, err := s.Connect(t).Exec(t.Context(), "CREATE TABLE register (k int PRIMARY KEY, v int8) WITH (partitions = 8)")
@@ -135,6 +140,7 @@ func testLinearizable(t *testing.T, s place) {
 
 // The model finds what is not linearizable. Each operation of a history is "what old new: output" at two moments.
 func TestRegister(t *testing.T) {
+	gotest.Slow(t)
 	op := func(from, to int64, what string, old, new int64, output any) porcupine.Operation {
 		return porcupine.Operation{Input: access{what: what, old: old, new: new}, Call: from, Return: to, Output: output}
 	}

@@ -12,12 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestKillDuringRewrite kills the server while ALTER TABLE rewrites 100,000 rows, and
 // when it was acknowledged: the table is the old one or the new one with all its rows and
 // its index, and no shard of the other is left.
 func TestKillDuringRewrite(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
@@ -62,6 +64,7 @@ func TestKillDuringRewrite(t *testing.T) {
 // it and others read. Each acknowledged row is there once in the end, and no statement ever
 // sees fewer rows than one before it, or fails.
 func TestRewriteBesideOthers(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func runScript(t *testing.T, c *pgx.Conn, sql string) error {
@@ -22,6 +23,7 @@ func loopOf(rounds int, body string) string {
 // Each kind of state is refused beyond the session's 128 MiB. One session tries all of them, and
 // must have its memory back after each.
 func TestSessionStateIsBounded(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory", "--cache", "128MiB").Connect(t)
 	for name, sql := range map[string]string{
@@ -51,6 +53,7 @@ func TestSessionStateIsBounded(t *testing.T) {
 // A recursion that holds something large at each level runs out of the statement's memory long
 // before it reaches the limit of its depth. One that holds little does not.
 func TestNestedCallsAreBounded(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory").Connect(t)
 	require.NoError(t, runScript(t, c, `SET max_query_memory = '16MB'; CREATE TABLE t (n int, s text);
@@ -79,6 +82,7 @@ func TestNestedCallsAreBounded(t *testing.T) {
 // Statements whose plans do not all fit into the session's cache keep their results and their
 // columns. The view puts a long constant into each plan.
 func TestEvictedPlansAreMadeAgain(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--in-memory", "--cache", "128MiB").Connect(t)
 	require.NoError(t, runScript(t, c, "CREATE TABLE t AS SELECT 1 AS n; CREATE VIEW v AS SELECT '"+strings.Repeat("x", 400000)+"' AS s"))
@@ -92,6 +96,7 @@ func TestEvictedPlansAreMadeAgain(t *testing.T) {
 
 // Appending does not copy the array. Copies of 10,000 growing arrays would allocate 200 MB.
 func TestAppendingToArraysAllocatesLittle(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)

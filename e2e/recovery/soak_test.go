@@ -17,6 +17,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // soakFlag is how long TestSoak lets clients work.
@@ -32,6 +34,7 @@ const (
 // keeps its bounds: memory, the places in which a read may look, and the disk, on which after VACUUM FULL it has
 // at most half as much again as a server into which the same rows were loaded just now.
 func TestSoak(t *testing.T) {
+	gotest.Slow(t)
 	s := startServer(t, "--cache", "1GiB")
 	setup := s.Connect(t)
 	exec := func(c *pgx.Conn, sql string, args ...any) {

@@ -7,11 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestTemporaryTables looks from a second session at the temporary tables of a first:
 // it cannot read them, and they are gone when the first ends, by itself or by kill -9.
 func TestTemporaryTables(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // statement_timeout ends a statement soon after its time, whatever it is at: reading a long
@@ -18,6 +19,7 @@ import (
 // that the server takes from then on, since others use the machine too; the best of some runs,
 // since its own background work does.
 func TestStatementTimeout(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.NeedLinux(t) // for Server.CPU
 	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)

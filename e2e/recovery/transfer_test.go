@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // tally counts what clients were told.
@@ -35,7 +37,10 @@ func (c *tally) holds(n int64) bool {
 // also increments the counter of its client in the same transaction.
 //
 // For longer: make storm
-func TestTransfers(t *testing.T) { inAllPlaces(t, testTransfers) }
+func TestTransfers(t *testing.T) {
+	gotest.Slow(t)
+	inAllPlaces(t, testTransfers)
+}
 
 func testTransfers(t *testing.T, s place) {
 	const accounts, clients = 100, 16
@@ -108,7 +113,10 @@ func transfer(ctx context.Context, c *pgx.Conn, client, from, to int) error {
 // nobody who was told that he inserted a key is followed by another, and no count is lost or made twice.
 //
 // For longer: make storm
-func TestRivals(t *testing.T) { inAllPlaces(t, testRivals) }
+func TestRivals(t *testing.T) {
+	gotest.Slow(t)
+	inAllPlaces(t, testRivals)
+}
 
 func testRivals(t *testing.T, s place) {
 	const clients, words = 16, 5

@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // variety is what clients of TestVariety run; %d is the client's number.
@@ -60,7 +62,10 @@ var expected = map[string]bool{
 // tells its client what to do.
 //
 // For longer: make storm
-func TestVariety(t *testing.T) { inAllPlaces(t, testVariety) }
+func TestVariety(t *testing.T) {
+	gotest.Slow(t)
+	inAllPlaces(t, testVariety)
+}
 
 func testVariety(t *testing.T, s place) {
 	_, err := s.Connect(t).Exec(t.Context(), `CREATE SEQUENCE ticket;

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const refreshBoth = `CALL refresh_continuous_aggregate('hourly', NULL, NULL)
@@ -18,6 +19,7 @@ const refreshBoth = `CALL refresh_continuous_aggregate('hourly', NULL, NULL)
 
 // A further column is computed wherever the source still has rows, also after renames and with a bucket that the view does not show.
 func TestAddColumn(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), telemetry+`
 		CREATE ROLE reader; GRANT SELECT ON hourly TO reader; COMMENT ON COLUMN hourly.n IS 'rows'
@@ -52,6 +54,7 @@ func TestAddColumn(t *testing.T) {
 
 // A new query applies at once to the buckets that are not frozen, on all nodes and levels, and not before its commit.
 func TestReplaceQuery(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	conn, other := suite.Connect(t), suite.Connect(t)
@@ -90,6 +93,7 @@ func TestReplaceQuery(t *testing.T) {
 
 // The types of all levels follow a widened column of the source, and their frozen rows are converted.
 func TestWidenSource(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), telemetry+`
 		ALTER MATERIALIZED VIEW hourly ADD total bigint GENERATED ALWAYS AS (sum(v)) STORED, ADD peak int GENERATED ALWAYS AS (max(v)) STORED
@@ -124,6 +128,7 @@ func TestWidenSource(t *testing.T) {
 
 // UPDATE and DELETE change frozen rows and the level above. They fail as a whole if they select any other row.
 func TestChangeFrozenRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), telemetry+`
 		`+refreshBoth+`
@@ -160,6 +165,7 @@ func TestChangeFrozenRows(t *testing.T) {
 
 // INSERT freezes buckets without source rows. The source's writers go on, and none of their rows is accepted and then ignored.
 func TestInsertHistory(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	conn := suite.Connect(t)
@@ -196,6 +202,7 @@ func TestInsertHistory(t *testing.T) {
 // While one client inserts rows and another drops slices, a third changes the query and the history. Every read
 // counts all rows on both levels.
 func TestChangesBesideWriters(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	conn := suite.Connect(t)
@@ -249,6 +256,7 @@ func TestChangesBesideWriters(t *testing.T) {
 
 // An incremental backup, a dump and undrop all have the changed query and the changed frozen rows.
 func TestCopiesFollowChanges(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, "pg_dump", "psql")
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
@@ -285,6 +293,7 @@ func TestCopiesFollowChanges(t *testing.T) {
 
 // The previous release would keep the rows of the old query, so a node that holds the level refuses a new one.
 func TestChangeNeedsLevel(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	script(t, fastitest.Start(t, "--in-memory", "--hold-level").Connect(t), telemetry+`
 		ALTER MATERIALIZED VIEW hourly ADD peak int GENERATED ALWAYS AS (max(v)) STORED -- 0A000

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func execAll(t *testing.T, conn *pgx.Conn, statements ...string) {
@@ -20,6 +21,7 @@ func execAll(t *testing.T, conn *pgx.Conn, statements ...string) {
 // Slices are dropped after a reader has taken its snapshot. The reader gets the whole sum. It may get
 // 40001 instead only if a dropped bucket was stale in its snapshot.
 func TestReadsDuringDrop(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	reader, writer := suite.Connect(t), suite.Connect(t)
@@ -63,6 +65,7 @@ func TestReadsDuringDrop(t *testing.T) {
 // A table's retention is stuck in the endless query of a continuous aggregate. The run is listed and
 // can be cancelled, other retentions go on, and the continuous aggregate can be dropped.
 func TestEndlessJob(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	conn := suite.Connect(t)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // contents returns the sorted rows of every view.
@@ -26,6 +27,7 @@ func (r *run) contents(c *client) map[string][]string {
 // random writes: dropping slices changes no view, even with changes that were never refreshed; a
 // refresh changes no view; and a view on another view equals its query of that view.
 func TestViewsOutliveDroppedSlices(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--in-memory")
 	eachSeed(t, 1, func(r *run) {

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // script runs statements, one on each line. A comment at its end gives the first row or the SQLSTATE.
@@ -41,6 +42,7 @@ const totals = "SELECT (SELECT sum(n) FROM hourly), (SELECT sum(n) FROM daily)"
 
 // Every way to put a row into a frozen bucket fails, through each node, and no refresh but a thaw changes such a bucket.
 func TestFrozenBucketsRefuseRows(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	conn := suite.Connect(t)
@@ -69,6 +71,7 @@ func TestFrozenBucketsRefuseRows(t *testing.T) {
 
 // A run of the retention job leaves slices alone while they are being loaded.
 func TestRetentionSparesLoad(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	conn := suite.Connect(t)
@@ -83,6 +86,7 @@ func TestRetentionSparesLoad(t *testing.T) {
 
 // With a refresh policy, raw rows before its start_offset are removed only by a session that means to erase history.
 func TestDeleteKeepsHistory(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), telemetry+`
 		DELETE FROM m WHERE ts = '2024-01-31'
@@ -104,6 +108,7 @@ func TestDeleteKeepsHistory(t *testing.T) {
 
 // Without a refresh policy, a DELETE of all rows before some time is refused in any spelling. Corrections go through.
 func TestSweepKeepsHistory(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	script(t, suite.Connect(t), telemetry)
@@ -133,6 +138,7 @@ func TestSweepKeepsHistory(t *testing.T) {
 
 // A frozen bucket may still have some raw rows. They refuse a change that it would miss, and take any other.
 func TestFrozenBucketRefusesUpdate(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	for _, key := range []string{"", ", PRIMARY KEY (id, ts)"} {
@@ -155,6 +161,7 @@ func TestFrozenBucketRefusesUpdate(t *testing.T) {
 
 // A dropped continuous aggregate returns with its frozen buckets, and with those whose source went meanwhile.
 func TestUndrop(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), telemetry+`
 		CREATE ROLE reader; GRANT SELECT ON hourly TO reader
@@ -182,6 +189,7 @@ func TestUndrop(t *testing.T) {
 
 // A continuous aggregate is restored alone, and restored rows are not deleted before their owner says so.
 func TestRestoreKeepsHistory(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	run := func(s *fastitest.Server, args ...string) string {
@@ -222,6 +230,7 @@ func TestRestoreKeepsHistory(t *testing.T) {
 
 // A dump of one schema has the frozen buckets of that schema, and restores although raw rows lie in one of them.
 func TestDumpOfSchema(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Need(t, "pg_dump", "psql")
 	fastitest.Parallel(t)
 	from, to := fastitest.Start(t, "--in-memory"), fastitest.Start(t, "--in-memory")

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // shopTables are joined to readings, whose v is the ID of an order. Most orders occur in a few buckets
@@ -122,6 +123,7 @@ func (c *client) writeShop(ctx context.Context) error {
 // Every view is compared after each few changes of the joined tables, so that reads build on the
 // patches of earlier reads. Halfway, the server is killed right after such changes.
 func TestJoinedTables(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
@@ -156,6 +158,7 @@ var scanOfPatch = regexp.MustCompile(`Scan on fasti_rollup_patch .*actual.* rows
 // The comparisons would also pass if every change made all buckets stale. So this test counts the groups
 // that a read replaces and the source rows that it takes, also when a restart has emptied the row log.
 func TestJoinedChangesCostOnlyTheirGroups(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server, r := fastitest.Start(t, "--data", dir), &run{t: t}
@@ -206,6 +209,7 @@ func TestJoinedChangesCostOnlyTheirGroups(t *testing.T) {
 // A joined row changes before a snapshot, and changes back before its bucket is frozen. The stored rows are
 // then never rewritten, but they are wrong for that snapshot.
 func TestUndoneChangeBeforeDrop(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	reader, writer := suite.Connect(t), suite.Connect(t)

@@ -6,10 +6,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // The results of one slice may exceed --max-txn-bytes, in a refresh and before a drop. Those of one bucket may not.
 func TestSliceAboveTransactionLimit(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	conn := fastitest.Start(t, "--in-memory", "--max-txn-bytes", "1MiB").Connect(t)
 	view := func(name, width string) string {

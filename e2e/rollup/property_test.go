@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // patience bounds the wait for a statement or for a server, so that a hang fails the test.
@@ -121,6 +122,7 @@ func ignore(err error, states ...string) error {
 // second client writes and refreshes during the first one's transactions. Halfway, the server is
 // killed right after writes that no refresh has seen.
 func TestOneClient(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
@@ -218,6 +220,7 @@ func (w *crowd) await(comparisons int64) {
 
 // Four clients write, refresh and compare concurrently, and the server is killed among them.
 func TestConcurrentClients(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	args := []string{"--data", t.TempDir(), "--sql", fastitest.FreeAddress(t)}
 	server := fastitest.Start(t, args...)
@@ -240,6 +243,7 @@ func TestConcurrentClients(t *testing.T) {
 // Clients work on all three nodes of a cluster while one node is killed and comes back. For odd
 // seeds that is the manager, which runs the background refreshes.
 func TestFailover(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
 	eachSeed(t, 2, func(r *run) {

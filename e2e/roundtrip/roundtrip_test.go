@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 func TestMain(m *testing.M) { fastitest.Main(m) }
@@ -32,6 +33,7 @@ INSERT INTO app.readings (ts, mood) VALUES ('2024-01-01', 'sad');`
 // TestCheck copies a server with many kinds of objects, and expects no problem. It then changes the
 // server in one respect at a time, and expects the comparison to name each change.
 func TestCheck(t *testing.T) {
+	gotest.Slow(t)
 	server := fastitest.Start(t, "--in-memory")
 	conn := server.Connect(t)
 	_, err := conn.Exec(t.Context(), objects)

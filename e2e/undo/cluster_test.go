@@ -9,11 +9,13 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestCluster drops tables through a gateway, and brings them back on other nodes after the manager has been
 // killed. It then recovers one node's directory with a kept table in it.
 func TestCluster(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
 	gateway := connect(t, cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN())
@@ -51,6 +53,7 @@ func TestCluster(t *testing.T) {
 // TestKills kills a node while one session drops a table and brings it back, and another lets kept tables
 // expire. The rows must be in exactly one place afterwards, and no storage may be left over.
 func TestKills(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)

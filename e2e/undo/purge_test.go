@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestPurge lets kept tables expire, and then keeps too many. Their storages must go with them.
 func TestPurge(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir)
@@ -43,6 +45,7 @@ func TestPurge(t *testing.T) {
 
 // TestTooManyToKeep drops so many tables and indexes that their kept tables do not all fit into the commit.
 func TestTooManyToKeep(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := connect(t, fastitest.Start(t, "--in-memory").DSN())
 	// A comment is a part of the saved definition, and one request holds 8 MiB.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -25,6 +26,7 @@ const insertRandomRows = `INSERT INTO t (id, ts, n, f, s, b, u, j, a, r, i, v, e
 // TestRandomChanges runs random transactions that write a table, change its columns, and end its storage
 // between savepoints. Each kept table must equal what the table had just before that statement.
 func TestRandomChanges(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--in-memory")
 	for name, create := range map[string]string{

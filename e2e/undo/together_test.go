@@ -8,10 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestDroppedTogether brings back tables that were tied to other tables or objects.
 func TestDroppedTogether(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--in-memory")
 	for name, test := range map[string]func(client){
@@ -68,6 +70,7 @@ func testReassigned(c client) {
 
 // TestPrometheusSchema drops the endpoint's schema, which has an empty table and a trigger, and writes to it again.
 func TestPrometheusSchema(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--in-memory")
 	c := connect(t, server.DSN())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/e2e/roundtrip"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // shopTables are those of testdata/shop.sql, in an order in which they can come back.
@@ -87,6 +88,7 @@ func TestEverything(t *testing.T) {
 
 // TestCopiesLeaveOutKeptTables takes a backup and a dump while tables are kept, and after one has come back.
 func TestCopiesLeaveOutKeptTables(t *testing.T) {
+	gotest.Slow(t)
 	for name, options := range map[string]roundtrip.Options{"backup": {SkipDump: true}, "pg_dump": {SkipBackup: true}} {
 		t.Run(name, func(t *testing.T) {
 			server := fastitest.Start(t, "--in-memory")
@@ -106,6 +108,7 @@ func TestCopiesLeaveOutKeptTables(t *testing.T) {
 
 // TestLargeTable brings back a table with indexes that is many times as large as --max-txn-bytes.
 func TestLargeTable(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := connect(t, fastitest.Start(t, "--in-memory", "--max-txn-bytes", "1MiB").DSN())
 	c.run("CREATE TABLE big (id int PRIMARY KEY, code text UNIQUE, n int)", "CREATE INDEX ON big (n)",

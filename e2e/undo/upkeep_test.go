@@ -11,12 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestKillsDuringUpkeep drops tables while their shards move or merge, and kills all nodes before that work has
 // ended. An open transaction holds it after the switch to the new copy. Each table must come back
 // whole, and fasti check must find nothing left over.
 func TestKillsDuringUpkeep(t *testing.T) {
+	gotest.Slow(t)
 	const moves = "SELECT coalesce(string_agg(DISTINCT state, ' ' ORDER BY state), '') FROM fasti.moves"
 	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
@@ -77,6 +79,7 @@ var topics = flag.Int("topics", 0, "how many tables TestDropCost drops")
 
 // TestDropCost prints how long it takes to drop many topics with a message each, with and without keeping them.
 func TestDropCost(t *testing.T) {
+	gotest.Slow(t)
 	if *topics == 0 {
 		t.Skip("a measurement; -topics runs it")
 	}

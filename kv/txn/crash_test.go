@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/store"
@@ -39,6 +40,7 @@ type lane struct {
 // nothing that Check complains about. Metadata end first, as nothing is written that they do
 // not know of.
 func TestCrash(t *testing.T) {
+	gotest.Slow(t)
 	const each = 100 // of a node: its disk grows with them
 	for n := 0; n < *crashes; n += each {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/meta/schema"
@@ -18,6 +19,7 @@ import (
 // it seeks past long runs of other entries. That holds in the store, in a cached shard, and with
 // writes of the transaction itself among the entries.
 func TestEntryComparisons(t *testing.T) {
+	gotest.Slow(t)
 	for _, desc := range []bool{false, true} {
 		for _, cached := range []bool{false, true} {
 			t.Run(fmt.Sprintf("desc=%v,cached=%v", desc, cached), func(t *testing.T) { testEntryComparisons(t, desc, cached) })

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -100,6 +101,7 @@ func TestHotShardInPieces(t *testing.T) {
 
 // This is TestModel for sorted tables whose shards are packed before every step, and have heads.
 func TestModelOfHotShards(t *testing.T) {
+	gotest.Slow(t)
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.hotWrites, o.packRows, o.heads = -1, 1, 4, eagerHeads })
 	rapid.Check(t, func(t *rapid.T) {
 		tbl := e.table(func(tbl *schema.Table) {
@@ -115,6 +117,7 @@ func TestModelOfHotShards(t *testing.T) {
 
 // Writers insert, update and delete their newest rows while the sealer packs them and the collector runs.
 func TestHotShardUnderWrites(t *testing.T) {
+	gotest.Slow(t)
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.hotWrites, o.packRows, o.heads = -1, 1, 3, eagerHeads })
 	tbl := e.table(func(t *schema.Table) {
 		hotTable(t)

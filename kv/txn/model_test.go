@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/meta/schema"
@@ -157,6 +158,7 @@ func (m *model) commit(x *modelTxn) {
 // segments written, and indexes built and dropped, in each of the configurations. Now and then the
 // node crashes. Histories that fail are shrunk, and kept in testdata/rapid.
 func TestModel(t *testing.T) {
+	gotest.Slow(t)
 	var envs []*env
 	for _, c := range configurations {
 		envs = append(envs, newEnv(t, func(o *Options) {

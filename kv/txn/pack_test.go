@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/seal"
@@ -152,6 +153,7 @@ func TestSegmentFillsDisk(t *testing.T) {
 
 // Long rows come a few megabytes at a time from parts, and those that a segment has got are as many parts as before.
 func TestLongRows(t *testing.T) {
+	gotest.Slow(t)
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.SealRows = -1, 1000 })
 	tbl := e.table(nil)
 	const rows, size = 16, mvcc.MorselBytes / 4

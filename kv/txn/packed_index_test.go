@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -257,6 +258,7 @@ func (l *listed) tamper(key, value []byte) {
 
 // Index scans return the right rows while lists replace the entries, rows change, and lists are lost and built again.
 func TestPackedIndexes(t *testing.T) {
+	gotest.Slow(t)
 	for name, layout := range listedLayouts {
 		t.Run(name, func(t *testing.T) {
 			l := newListed(t, nil, layout)
@@ -320,6 +322,7 @@ func TestListsOfResortedSegment(t *testing.T) {
 // CREATE INDEX writes entries only for the shards that differ from their segments. Its marks survive a crash
 // that undoes the packing, and a dropped index leaves nothing behind.
 func TestCreatePackedIndex(t *testing.T) {
+	gotest.Slow(t)
 	for name, layout := range listedLayouts {
 		t.Run(name, func(t *testing.T) {
 			l := newListed(t, nil, layout)

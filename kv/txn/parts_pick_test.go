@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/colscan"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -18,6 +19,7 @@ import (
 // A scan for some series and times of a shard that is being written returns all their rows and few
 // others, from sorted parts, packed parts and parts with changed rows.
 func TestPickSeriesFromParts(t *testing.T) {
+	gotest.Slow(t)
 	const series, steps = 40, 300
 	for name, lead := range map[string]int{"integers": 1, "text": 2} {
 		t.Run(name, func(t *testing.T) {

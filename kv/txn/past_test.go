@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
@@ -24,6 +25,7 @@ import (
 // segments since, also after a crash: with a history all of it is there, without one what is missing
 // is an error.
 func TestReadAt(t *testing.T) {
+	gotest.Slow(t)
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.CollectInterval = -1, -1 })
 	rapid.Check(t, func(t *rapid.T) {
 		shape := shapes[rapid.IntRange(0, len(shapes)-1).Draw(t, "shape")]

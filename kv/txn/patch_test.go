@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -95,6 +96,7 @@ func (e *env) checkSeeks(r *rand.Rand, tx *Txn, tbl *schema.Table, rows []row) {
 // A released shard stays on its segment under random updates, deletes and late rows. Searches return the
 // right rows to the writer, to later statements, and to a snapshot from before the change.
 func TestPatchedShard(t *testing.T) {
+	gotest.Slow(t)
 	for seed, change := range []func(*schema.Table){
 		func(s *schema.Table) { s.OrderBy = []int{1, 0} },
 		func(s *schema.Table) { s.Key = []int{1, 0} },

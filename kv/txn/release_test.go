@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -23,6 +24,7 @@ import (
 // Rows at rest are stored once, in a segment: scans with locators, changes, late rows, columns
 // that are added, the next segments and a loss of power find them there.
 func TestRelease(t *testing.T) {
+	gotest.Slow(t)
 	for name, change := range map[string]func(*schema.Table){
 		"no order":   nil,
 		"order":      func(s *schema.Table) { s.OrderBy = []int{2, 0} },

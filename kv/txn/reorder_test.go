@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -63,6 +64,7 @@ func testReorderSealedRows(t *testing.T) {
 // A shard that is several times larger than the sealer's memory is still sorted as a whole, even
 // if the rows that come first in the order are much wider than those that were written first.
 func TestSortInSeveralPasses(t *testing.T) {
+	gotest.Slow(t)
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
 	e.stop()
 	e.cache = store.NewCache(8 << 20)

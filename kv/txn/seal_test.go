@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/seal"
@@ -191,6 +192,7 @@ func TestSealSorts(t *testing.T) {
 
 // What has changed in a large shard whose segment is only a copy is looked for when a second scan wants it.
 func TestChangesOfLargeShard(t *testing.T) {
+	gotest.Slow(t)
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.packRows = -1, -1 })
 	tbl := e.table(nil)
 	tx := e.begin(ReadCommitted)

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -216,6 +217,7 @@ func FuzzChangeMessages(f *testing.F) {
 // A tracked table reports its changed rows after a garbage collection, also when later commits have
 // pushed their keys out of the row log. Any other table reports that it has forgotten them.
 func TestChangedRowsOutliveTheLog(t *testing.T) {
+	gotest.Slow(t)
 	var tracked atomic.Pointer[map[schema.TableID]bool]
 	tracked.Store(new(map[schema.TableID]bool))
 	e := newEnv(t, func(o *Options) {

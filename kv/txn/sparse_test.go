@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -29,6 +30,7 @@ func sparseRows(n int64) (rows []row) {
 // A scan of a series with one row in each block keeps their order.
 // It finds each row once when some of the blocks have segments, parts or changes.
 func TestSparseScan(t *testing.T) {
+	gotest.Slow(t)
 	for name, key := range map[string][]int{"no key": nil, "key": {0, 1}} {
 		t.Run(name, func(t *testing.T) {
 			e := newEnv(t, func(o *Options) { o.SealQuiet, o.SealRows = -1, 4 })

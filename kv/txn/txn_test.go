@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -290,6 +291,7 @@ func TestSameChange(t *testing.T) {
 // own statements, rolls back to a savepoint in its middle, and commits; one above the
 // limit is refused and leaves nothing.
 func TestLarge(t *testing.T) {
+	gotest.Slow(t)
 	e := newEnv(t, func(o *Options) { o.StageBytes, o.MaxTxnBytes = 64<<10, 12<<20 })
 	tbl := e.table(nil)
 	host := strings.Repeat("x", 200)

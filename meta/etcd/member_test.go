@@ -21,6 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
@@ -259,6 +260,7 @@ func (m *testMember) put(key string) int64 {
 // TestMembers makes a store that was alone one of three: mirrors of before go on, every member
 // reads and writes, and when the one that leads is gone, the others go on until a second goes.
 func TestMembers(t *testing.T) {
+	gotest.Slow(t)
 	t.Parallel()
 	ca := makeCA(t)
 	a, b, c := newMember(t, "node", ca), newMember(t, "node2", ca), newMember(t, "node3", ca)

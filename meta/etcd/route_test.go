@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // threeVoters returns a store with three voting members, the leader first.
@@ -60,6 +62,7 @@ func (w watched) works(other *testMember, key string) {
 // A member whose link to the leader is cut goes on through the third member, and returns to its own
 // when the link is back.
 func TestCutFromLeader(t *testing.T) {
+	gotest.Slow(t)
 	t.Parallel()
 	all := threeVoters(t, makeCA(t))
 	leader, cut, third := all[0], watch(all[1]), all[2]
@@ -113,6 +116,7 @@ func TestClient(t *testing.T) {
 // A node keeps working while it turns from a member into a client and back. A member that has lost
 // its files returns under a new ID.
 func TestRemoveAndJoinAgain(t *testing.T) {
+	gotest.Slow(t)
 	t.Parallel()
 	ca := makeCA(t)
 	a, m := newMember(t, "a", ca), newMember(t, "b", ca)

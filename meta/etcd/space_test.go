@@ -10,12 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
 // A store that is full of old revisions makes room for itself; one that is full of what is in
 // use refuses what would make it grow, and takes writes again when something is deleted.
 func TestQuota(t *testing.T) {
+	gotest.Slow(t)
 	s, err := Open(t.Context(), Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true, quota: 16 << 20, RequestTimeout: patience})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
@@ -44,6 +46,7 @@ func TestQuota(t *testing.T) {
 // still answers "no space". Concurrent writers get there. None may be told that nothing was written
 // when its key is in the store.
 func TestQuotaOutcome(t *testing.T) {
+	gotest.Slow(t)
 	s, err := Open(t.Context(), Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true, quota: 4 << 20, RequestTimeout: patience})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
@@ -71,6 +74,7 @@ func TestQuotaOutcome(t *testing.T) {
 // Members that do not write shrink their files too. Otherwise they would raise the alarm again
 // with every write.
 func TestQuotaOfAllMembers(t *testing.T) {
+	gotest.Slow(t)
 	const quota = 4 << 20
 	ca := makeCA(t)
 	a, b := newMember(t, "a", ca), newMember(t, "b", ca)

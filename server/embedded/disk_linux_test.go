@@ -8,11 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/embedded"
 )
 
 // TestFullDisk lets another file take the disk's last space.
 func TestFullDisk(t *testing.T) {
+	gotest.Slow(t)
 	t.Parallel()
 	disk := t.TempDir()
 	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=512m"); err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/embedded"
 	"github.com/dejaq/fasti/server/node"
@@ -176,6 +177,7 @@ func freeAddress(t *testing.T) string {
 }
 
 func TestCluster(t *testing.T) {
+	gotest.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	first := open(t, dir, embedded.Options{RPC: "127.0.0.1:0", Zone: "a"})
@@ -288,6 +290,7 @@ func findPatterns(v reflect.Value, found map[string]string) {
 
 // TestScheduledBackup lets an embedded node back itself up, although the oldest superuser cannot log in.
 func TestScheduledBackup(t *testing.T) {
+	gotest.Slow(t)
 	place := t.TempDir()
 	conn := connect(t, open(t, "", embedded.Options{}))
 	run(t, conn, "ALTER ROLE postgres NOLOGIN PASSWORD 'unknown'")

@@ -10,12 +10,14 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/config"
 )
 
 // The clock of a cluster's manager jumps a year ahead. Retention, VACUUM and row expiry go on removing
 // the rows that are really old, and no others.
 func TestWrongClockDeletesNothing(t *testing.T) {
+	gotest.Slow(t)
 	start := func(clock func() time.Time, token string, join ...string) *Node {
 		c := config.Default()
 		c.Data, c.SQL, c.HTTP, c.RPC, c.Cache = t.TempDir(), "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", 32<<20

@@ -10,12 +10,14 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/config"
 )
 
 // A consumer leases only when it is notified, on a node whose clock differs from the leader's. It must
 // get every message.
 func TestDueRowsWithUnequalClocks(t *testing.T) {
+	gotest.Slow(t)
 	var behind atomic.Int64
 	start := func(clock func() time.Time, token string, join ...string) *Node {
 		c := config.Default()

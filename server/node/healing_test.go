@@ -19,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/server/config"
@@ -188,9 +189,7 @@ func (w *ward) awaitRepair(i int, path string) {
 // The first node, which is the manager, gets a stalled disk, and the others a full disk, a file that
 // cannot be opened and one with bad sectors. Statements go on each time, and the cluster becomes whole again by itself.
 func TestSickDisks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster")
-	}
+	gotest.Slow(t)
 	w := newWard(t)
 	func() {
 		w.disks[0].stall.Lock()

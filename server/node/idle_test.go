@@ -10,12 +10,14 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/server/config"
 )
 
 // Tables that wait for a row of tomorrow keep no goroutines and cause no removals. A row that is due
 // and expired is still announced and removed, also if it is the first row of its table.
 func TestIdleTopics(t *testing.T) {
+	gotest.Slow(t)
 	const tables = 50
 	c := config.Default()
 	c.Memory, c.SQL, c.HTTP, c.RPC = true, "127.0.0.1:0", "", ""

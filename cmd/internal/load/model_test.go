@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var tablesFlag = flag.Int("tables", 600, "how many tables TestKnownTables writes, each with its number as the seed")
@@ -181,6 +183,7 @@ func (r *report) requireEqual(t *testing.T, loaded, about string) {
 // must load equal or be refused with its cause, and few undamaged ones may be refused. A total is never
 // skipped unasked, so such a table must first be refused, and counts with --total-row skip.
 func TestKnownTables(t *testing.T) {
+	gotest.Slow(t)
 	var undamaged, refused int
 	for seed := range uint64(*tablesFlag) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

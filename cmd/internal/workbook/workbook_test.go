@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/xuri/excelize/v2"
 	"pgregory.net/rapid"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 const schemas = "http://schemas.openxmlformats.org/"
@@ -173,6 +175,7 @@ func FuzzParseRange(f *testing.F) {
 
 // TestFullTemporaryDisk limits the size of files, so that the library cannot unpack all shared texts.
 func TestFullTemporaryDisk(t *testing.T) {
+	gotest.Slow(t)
 	parts := book("", `<row><c t="s"><v>16</v></c></row>`)
 	parts["xl/sharedStrings.xml"] = `<sst xmlns="` + schemas + `spreadsheetml/2006/main">` + strings.Repeat("<si><t>"+strings.Repeat("x", 1<<20)+"</t></si>", 17) + "</sst>"
 	var before syscall.Rlimit

@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/base/op/optest"
 	"github.com/dejaq/fasti/executor/operator/sort"
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/vector/vectortest"
@@ -267,6 +268,7 @@ func TestSortTexts(t *testing.T) {
 
 // Texts that occur many times get a dictionary, which counts as memory, and none when there is no room.
 func TestSortWithoutRoomForDictionary(t *testing.T) {
+	gotest.Slow(t)
 	ts := optest.Types(types.Text)
 	rows := make([]optest.Row, 200_000)
 	for i := range rows {

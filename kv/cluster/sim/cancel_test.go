@@ -7,11 +7,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // TestCancelledForwarding cancels a forwarded write at each of its stages. The statement must end promptly,
 // with its result or with no effect. The check of the history verifies the effect.
 func TestCancelledForwarding(t *testing.T) {
+	gotest.Slow(t)
 	const promptly = 100 * time.Millisecond
 	whileRunning := func(c troupe, cancel func()) {
 		c.runHook.Store(new(func(ctx context.Context) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/replication/tso"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
@@ -83,6 +84,7 @@ func (w *world) replaceManager() {
 // The wall clocks jump in both directions, first all and then only the manager's, which is lost afterwards. Commits go on,
 // a date from before the jumps keeps its timestamp, and one that was shown twice has none.
 func TestClockSteps(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()
@@ -121,6 +123,7 @@ func TestClockSteps(t *testing.T) {
 
 // Random worlds keep all their rules while the clocks of single nodes jump back and forth.
 func TestWorldsWithClockSteps(t *testing.T) {
+	gotest.Slow(t)
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

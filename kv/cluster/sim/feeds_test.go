@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/cluster/feed"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/wire"
@@ -182,6 +183,7 @@ func (w *world) awaitTrimmed() {
 
 // TestFeeds follows a table whose shards merge and move, under all faults (F1 to F3).
 func TestFeeds(t *testing.T) {
+	gotest.Slow(t)
 	for i := 0; i < *feedWorlds && !t.Failed(); i++ {
 		withLedgerWorld(t, uint64(2*i+3), func(w *world) {
 			l := w.newPublishedLedger(ledgerLayouts[i%len(ledgerLayouts)])
@@ -229,6 +231,7 @@ func TestFeeds(t *testing.T) {
 
 // TestFeedScenarios has a transaction of many pages, and a slot that is lost while it is being read (F4).
 func TestFeedScenarios(t *testing.T) {
+	gotest.Slow(t)
 	withLedgerWorld(t, 3, func(w *world) {
 		l := w.newPublishedLedger(ledgerLayouts[0])
 		f := l.newFollower("s")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -18,6 +19,7 @@ import (
 // TestForwardScenarios loses a forwarded job's request or its last message, and deposes the manager during one.
 // The job must commit exactly if its origin reports that.
 func TestForwardScenarios(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/cluster/move"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -18,6 +19,7 @@ import (
 // TestListScenarios moves and merges a shard whose index is a position list. The index must have all rows at
 // once, and get a list again by itself (L5 of package packedindex).
 func TestListScenarios(t *testing.T) {
+	gotest.Slow(t)
 	withLedgerWorld(t, 1, func(w *world) {
 		l := w.newLedger(sparse, 0, 50, ledgerLayouts[4])
 		l.crowdedFrom = 100

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
@@ -57,6 +58,7 @@ func (r *runner) lend(k byte, a action, after func(*runner)) error {
 
 // TestLoanScenarios arranges the coincidences in which a lent transaction could lose a lock, a write or its snapshot.
 func TestLoanScenarios(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()

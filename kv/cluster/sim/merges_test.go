@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/cluster/move"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
@@ -31,6 +32,7 @@ func withLedgerWorld(t *testing.T, seed uint64, f func(*world)) {
 
 // TestLedgers merges and closes shards under late and duplicate writes and all faults, in each layout (S13).
 func TestLedgers(t *testing.T) {
+	gotest.Slow(t)
 	for i := 0; i < *ledgerWorlds && !t.Failed(); i++ {
 		withLedgerWorld(t, uint64(2*i+3), func(w *world) {
 			layout := ledgerLayouts[i%len(ledgerLayouts)]
@@ -67,6 +69,7 @@ func TestLedgers(t *testing.T) {
 // TestInterruptedMerges crashes the manager or the leader of a source after each step. The merge must end
 // by itself, and leave every row once and writable (S13).
 func TestInterruptedMerges(t *testing.T) {
+	gotest.Slow(t)
 	withLedgerWorld(t, 1, func(w *world) {
 		for stage := range move.Stages {
 			for _, isManager := range []bool{true, false} {
@@ -93,6 +96,7 @@ func TestInterruptedMerges(t *testing.T) {
 
 // TestMergeScenarios arranges the coincidences for which the rules of a merge exist.
 func TestMergeScenarios(t *testing.T) {
+	gotest.Slow(t)
 	withLedgerWorld(t, 1, func(w *world) {
 		for _, scenario := range []func(*ledger){
 			(*ledger).updateDuringCopy, (*ledger).newSliceDuringCopy, (*ledger).olderSnapshot, (*ledger).readerAcrossSwitch,
@@ -107,6 +111,7 @@ func TestMergeScenarios(t *testing.T) {
 
 // TestMergedLayouts finds, changes and adds rows after a merge, also through stored locators and stubs.
 func TestMergedLayouts(t *testing.T) {
+	gotest.Slow(t)
 	withLedgerWorld(t, 1, func(w *world) {
 		for _, layout := range ledgerLayouts {
 			l := w.newLedger(sparse, 0, 50, layout)
@@ -220,6 +225,7 @@ func (l *ledger) fencedMerge() {
 // TestCloseScenarios arranges the coincidences for which the rules of closing exist. The keys up to 34
 // are in the first shard, and the others in the second.
 func TestCloseScenarios(t *testing.T) {
+	gotest.Slow(t)
 	withLedgerWorld(t, 1, func(w *world) {
 		for _, scenario := range []func(*ledger){
 			(*ledger).keysOfClosedShard, (*ledger).readerAcrossClosing, (*ledger).deletedBeforeBounds, (*ledger).insertWaitsForDelete,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/cluster/move"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/txn"
@@ -114,6 +115,7 @@ func (w *world) writeAll() {
 // TestInterruptedMoves crashes the source's leader, the target's leader and the manager after each
 // step of a move. Each move must end by itself, and leave all rows writable (S11).
 func TestInterruptedMoves(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()
@@ -145,6 +147,7 @@ func TestInterruptedMoves(t *testing.T) {
 
 // TestMoveScenarios arranges the coincidences for which the rules of a move exist.
 func TestMoveScenarios(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()
@@ -279,6 +282,7 @@ func (c moveCast) announcement() {
 
 // TestMoveSealed moves rows that only a segment has, there and back. Each group seals them again.
 func TestMoveSealed(t *testing.T) {
+	gotest.Slow(t)
 	for _, keyed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1)

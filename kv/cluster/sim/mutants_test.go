@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch each mutant; 0: it only sees that they compile")
@@ -878,6 +880,7 @@ var protocolMutants = []mutant{
 
 // Every mutant still compiles, and with -mutants the simulation catches it.
 func TestMutants(t *testing.T) {
+	gotest.Slow(t)
 	checker := newTypeChecker(t)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {

@@ -7,12 +7,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Only the row store and package mvcc can reach a journal, a gap or a row cache. Nothing that they export
 // leads to one: no alias, field, embedded type or result, and no value of an empty interface.
 // e2e/layering checks that no other package imports the directory.
 func TestRowStoreHidesItsCaches(t *testing.T) {
+	gotest.Slow(t)
 	hidden := regexp.MustCompile(`kv/storage/directory\.|mvcc\.\w*[gG]ap|rowstore\.(rowCache|cachedRow|\w*[eE]nds)\b|\bany\b|interface\{\}`)
 	checker := newTypeChecker(t)
 	for _, name := range []string{"rowstore", "mvcc"} {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -198,6 +199,7 @@ func (w *world) noteResult(t *transaction, result []byte, o outcomeOf) {
 // TestProvisionalScenarios arranges the coincidences in which a provisional statement has used a deposed
 // leader or outdated metadata, or has lost its answer. The history is then checked like that of any world.
 func TestProvisionalScenarios(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -32,6 +33,7 @@ const (
 // TestQueues uses each group as a queue, so that its followers become append-only, and then causes the
 // usual faults. Every read, and every replica in the end, must have exactly the waiting messages (S12).
 func TestQueues(t *testing.T) {
+	gotest.Slow(t)
 	appendOnly := 0
 	for s := *seed; s < *seed+*queueWorlds && !t.Failed(); s++ {
 		t.Logf("seed %d", s)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/cluster/move"
 	"github.com/dejaq/fasti/kv/cluster/rescue"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -115,6 +116,7 @@ func (o outage) unitOf(inside bool) cluster.Unit {
 // TestRescueKeepsLastWrite loses two disks just after a commit of which the survivor has only the entries.
 // The survivor crashes again and again during its rescue. No acknowledged write is lost (G3, G4, G5).
 func TestRescueKeepsLastWrite(t *testing.T) {
+	gotest.Slow(t)
 	inOutage(t, 5, 3, func(o outage) {
 		t, survivor := o.t, o.survivors[0]
 		require.Error(t, o.roles().cluster.AbandonNodes(t.Context(), survivor.id), "it is up")
@@ -153,6 +155,7 @@ func TestRescueKeepsLastWrite(t *testing.T) {
 // TestRescueOfFive loses two of five replicas, which needs no rescue even while there is no leader (G3).
 // It then loses a third, and one of the two survivors is behind (G4).
 func TestRescueOfFive(t *testing.T) {
+	gotest.Slow(t)
 	inOutage(t, 7, 5, func(o outage) {
 		o.starve(o.survivors[0], 0)
 		o.writeAll()
@@ -171,6 +174,7 @@ func TestRescueOfFive(t *testing.T) {
 // TestRescueBesideOldMajority gives up two nodes that were only cut off. They come back, and elect a
 // leader of the old group, which nobody follows or uses (G1, G2).
 func TestRescueBesideOldMajority(t *testing.T) {
+	gotest.Slow(t)
 	inOutage(t, 5, 3, func(o outage) {
 		t, ctx := o.t, o.t.Context()
 		for _, n := range o.victims {
@@ -204,6 +208,7 @@ func TestRescueBesideOldMajority(t *testing.T) {
 
 // TestRescueOfStaleReplica restarts a group from a replica that has missed a move out of it and a move into it (G6).
 func TestRescueOfStaleReplica(t *testing.T) {
+	gotest.Slow(t)
 	inOutage(t, 5, 3, func(o outage) {
 		o.starve(o.survivors[0], 1)
 		leaving, coming := o.unitOf(true), o.unitOf(false)
@@ -219,6 +224,7 @@ func TestRescueOfStaleReplica(t *testing.T) {
 // TestRescueDuringMove loses the target of a move just after the switch. The move ends by itself if the
 // survivor has the shards. Otherwise the rescue is refused, and the source keeps its copy (G7).
 func TestRescueDuringMove(t *testing.T) {
+	gotest.Slow(t)
 	for _, isBehind := range []bool{false, true} {
 		inOutage(t, 5, 3, func(o outage) {
 			if isBehind {
@@ -242,6 +248,7 @@ func TestRescueDuringMove(t *testing.T) {
 
 // TestRescueWithoutSurvivor loses all replicas of a group, which starts again with empty shards.
 func TestRescueWithoutSurvivor(t *testing.T) {
+	gotest.Slow(t)
 	inOutage(t, 6, 3, func(o outage) {
 		o.destroy(slices.Concat(o.victims, o.survivors)...)
 		require.NoError(o.t, o.beginRescue(o.survey()))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/replication/tso"
 	"github.com/dejaq/fasti/kv/txn"
 )
@@ -14,6 +15,7 @@ import (
 // TestScheduledScenarios pauses a scheduled commit at its calls, and lets others act meanwhile. The rules
 // B1 to B6 are those of docs/commit-protocol.md.
 func TestScheduledScenarios(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()

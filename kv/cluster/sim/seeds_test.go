@@ -18,6 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -39,6 +41,7 @@ const (
 // That needs a changed Go runtime, and compiling everything with it takes minutes. Without -seeds, the
 // test therefore runs one world of each kind in this very program, where Go schedules the goroutines.
 func TestSeeds(t *testing.T) {
+	gotest.Slow(t)
 	var sum counts
 	if *seeds == 0 {
 		program, err := os.Executable()
@@ -104,6 +107,7 @@ func runSeed(program string, seed uint64) (c counts, err error) {
 
 // TestWorld is such a process.
 func TestWorld(t *testing.T) {
+	gotest.Slow(t)
 	text, ok := os.LookupEnv("SIM_SEED")
 	if !ok {
 		t.Skip("TestSeeds runs it")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/kv/txn"
@@ -58,6 +59,7 @@ func (n *node) scrub() map[schema.GroupID]uint64 {
 // TestCorruptFiles damages one node, which is rebuilt with the whole history. It then damages all
 // nodes, of which only one knows. Its replicas must stay, because no sound copy can be read (S9).
 func TestCorruptFiles(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()
@@ -94,6 +96,7 @@ func TestCorruptFiles(t *testing.T) {
 // passed its commit point. Other tables go on working through all nodes. The snapshots of that time
 // lack the rows, so they cannot use the transaction's tables, even when the anchor is back (S10).
 func TestOverdueDecision(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w, ctx := newWorld(t, 1), t.Context()
 		defer w.stop()

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // simWorlds is how many seeds TestSim runs.
@@ -24,6 +26,7 @@ func TestSim(t *testing.T) {
 // TestTakeover lets rows become idle, and then loses the node that has put them into a segment. The
 // other replicas have the segment too.
 func TestTakeover(t *testing.T) {
+	gotest.Slow(t)
 	for _, keyed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) { takeover(t, keyed) })
 	}

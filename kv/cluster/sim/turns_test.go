@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // edit replaces a piece of a source file, which is there once. Files are the project's, or
@@ -46,6 +48,7 @@ var turnEdits = []edit{
 
 // The edits fit the release of Go that they are for.
 func TestTurnEdits(t *testing.T) {
+	gotest.Slow(t)
 	if strings.HasPrefix(runtime.Version(), turnsOf) {
 		apply(t, goSource(t), turnEdits)
 	}
@@ -90,6 +93,7 @@ func withTurns(t *testing.T, changed map[string]string) map[string]string {
 
 // build returns the program of the tests of a package, compiled with changed files in the place of theirs.
 func build(t *testing.T, pkg string, changed map[string]string) string {
+	require.NoError(t, gotest.DependOnSources())
 	dir := t.TempDir()
 	replace := map[string]string{}
 	for path, src := range changed {

@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // typeChecker finds the compile errors of mutants. It checks only the changed files, against the
@@ -35,6 +37,7 @@ type listedPackage struct {
 }
 
 func newTypeChecker(t *testing.T) *typeChecker {
+	require.NoError(t, gotest.DependOnSources())
 	args := []string{"list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles"}
 	for _, m := range allMutants {
 		for _, e := range m.edits {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/replication/raftlog"
 	"github.com/dejaq/fasti/kv/storage/store"
@@ -232,6 +233,7 @@ func (n *node) versions(g int) (out []keys.Key) {
 // counts of rows are right; the node goes on. Writers work while the image of the
 // file system is taken; the next round goes on from the image.
 func TestCrash(t *testing.T) {
+	gotest.Slow(t)
 	const rounds = 10
 	for chain := range max(1, *crashes/rounds) {
 		rng := rand.New(rand.NewPCG(uint64(chain), 3))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/store"
@@ -202,6 +203,7 @@ func testLocksLost(t *testing.T) {
 // commits among them. No two ever hold what excludes each other, each wait ends, by a
 // lock or as the victim of a deadlock, and nothing is left at the end.
 func TestLockModel(t *testing.T) {
+	gotest.Slow(t)
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2, edit: func(o *Options) { o.DeadlockTimeout = 5 * time.Millisecond }})
 	defer n.close()
 	n.openShards(0, 1, 2)

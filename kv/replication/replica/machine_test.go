@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/replication/raftlog"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -129,6 +130,7 @@ func (m *machine) state() (out []string) {
 // (I5), whatever the size of their memtables and wherever one of them was closed and
 // opened again between; and what is loaded equals what was in memory.
 func TestReplicasEqual(t *testing.T) {
+	gotest.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		a, b := openReplica(rt, store.MemFS(), 0), openReplica(rt, store.MemFS(), 64<<10)
 		// Rapid ends a check anywhere, when its data runs out.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -269,6 +270,7 @@ func (n *node) stagedCount() (c int) {
 // increments are never lost (I6). Coordinators die at every step, and the sweeper
 // ends their transactions.
 func TestBank(t *testing.T) {
+	gotest.Slow(t)
 	const groups, accounts, start = 3, 4, 1000
 	var dead sync.Map
 	n := openNode(t, store.MemFS(), nodeOptions{groups: groups, edit: func(o *Options) {

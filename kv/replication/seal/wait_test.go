@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/seal"
 	"github.com/dejaq/fasti/meta/schema"
@@ -19,6 +20,7 @@ func (e *env) passWhenIdle() {
 }
 
 func TestLargeRegularTableAwaitsScans(t *testing.T) {
+	gotest.Slow(t)
 	const rows = 16 * vector.MaxRows
 	e := newEnv(t, func(t *schema.Table) {
 		t.Time, t.Width, t.Origin, t.Key, t.KeyName = -1, 0, 0, []int{1, 0}, "t_pkey"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/directory"
 	"github.com/dejaq/fasti/meta/schema"
@@ -114,6 +115,7 @@ func (p *pair) churn() {
 // A follower has the right versions under any order of commits, checkpoints, lost pieces, maintenance
 // and restarts. In the end, its store has nothing but the live keys.
 func TestCheckpointModel(t *testing.T) {
+	gotest.Slow(t)
 	var freed int64
 	for seed := range *seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) { freed += runPair(t, seed) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/directory"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -257,6 +258,7 @@ const all = 1 << 30
 // Lookups and open scans see the right versions under any order of commits, late commits, maintenance
 // and restarts. In the end, the store has nothing but the live keys.
 func TestModel(t *testing.T) {
+	gotest.Slow(t)
 	for seed := range *seeds {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) { runHistory(t, seed) })
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -81,6 +82,7 @@ func writeNulls(t *testing.T, s *store.Store, id ID, r *rand.Rand, rows int, som
 // A new generation with rows of the old one and others between them reads back; of a long
 // run of old rows hardly a row group is written again, and none that is left out stays.
 func TestCopy(t *testing.T) {
+	gotest.Slow(t)
 	t.Run("nulls", func(t *testing.T) { testCopy(t, true, 4) })
 	t.Run("domains", func(t *testing.T) { testCopy(t, false, 5) })
 }

@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // Memtables, shares and blocks are in one budget: blocks make way for the others.
 func TestCacheBudget(t *testing.T) {
+	gotest.Slow(t)
 	const size = 64 << 20
 	cache := NewCache(size)
 	defer cache.Close()

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // editFile changes a file, and returns what puts its old content back.
@@ -48,6 +50,7 @@ func twoLayers(t *testing.T) (dir string, want map[string]string) {
 // Each file is damaged in its middle, or cut short. A key may differ in the copy only if it is in a hole, and
 // a bad block costs no more than its own keys.
 func TestCopyOfDamagedStore(t *testing.T) {
+	gotest.Slow(t)
 	dir, want := twoLayers(t)
 	paths, err := filepath.Glob(filepath.Join(dir, "0*.[sb]*"))
 	require.NoError(t, err)
@@ -89,6 +92,7 @@ func TestCopyOfDamagedStore(t *testing.T) {
 
 // A flipped bit in a block, an index or a footer is found, and its file still counts as broken.
 func TestFlippedBits(t *testing.T) {
+	gotest.Slow(t)
 	dir, _ := twoLayers(t)
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	require.NoError(t, err)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // overlappingFiles is a few more files than make Pebble compact level 0.
@@ -21,6 +23,7 @@ func tableKey(row ...byte) []byte { return append(append(make([]byte, tablePrefi
 // A compaction that does not fit is abandoned without harm to the store, leaves no files behind, is
 // not retried at once, and succeeds when there is space.
 func TestCompactionThatDoesNotFit(t *testing.T) {
+	gotest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		errFull, fs := errors.New("full"), MemFS()
 		var full atomic.Bool
@@ -91,6 +94,7 @@ func (f nearlyFullFS) Unwrap() FS { return f.FS }
 // Pebble's own choice of files in level 0 can leave out the newer file that deletes their data.
 // The space comes back although that compaction never fits.
 func TestDeletionAboveCompactionThatDoesNotFit(t *testing.T) {
+	gotest.Slow(t)
 	t.Parallel()
 	s, err := Open(Options{Dir: "data", FS: nearlyFullFS{MemFS()}, CheckCompactionSpace: func() error { return errors.New("full") }})
 	require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/manager"
 	"github.com/dejaq/fasti/kv/replication/raftlog"
@@ -256,6 +257,7 @@ func TestLocalDueTimes(t *testing.T) {
 
 // With more topics than a timer has spans, each topic is still announced when its time comes, and not before.
 func TestManyTopics(t *testing.T) {
+	gotest.Slow(t)
 	const topics, rounds = 3 * maxSpans, 6
 	q := newQueueByTopic(t)
 	dueAt := func(topic int) int64 { return 2000 + int64(topic*7919%topics%rounds) }

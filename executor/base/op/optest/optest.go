@@ -135,12 +135,8 @@ func Drain(q *op.Context, o op.Operator) (rows []Row, err error) {
 
 // Sizes runs f with each batch size that operators are tested with, and once more
 // with so little memory for an operator that it spills whenever it can.
-// With -short it leaves out the smallest size of each kind, which takes most of the time.
 func Sizes(t *testing.T, f func(t *testing.T, r *rand.Rand, q *op.Context)) {
 	inMemory, spilling := []int{1, 3, 64, 4096}, []int{3, 64}
-	if testing.Short() {
-		inMemory, spilling = inMemory[1:], spilling[1:]
-	}
 	for _, n := range inMemory {
 		t.Run(fmt.Sprintf("batch=%d", n), func(t *testing.T) {
 			f(t, rand.New(rand.NewPCG(uint64(n), 7)), Context(t, op.Options{BatchRows: n, Workers: 2}))
