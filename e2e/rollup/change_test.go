@@ -126,6 +126,17 @@ func TestWidenSource(t *testing.T) {
 		SELECT sum(n), max(at), max(tag) FROM tens -- 1001 3000000000 longer`)
 }
 
+// The casts that the old type has implied do not round the values of the new one.
+func TestWidenKeepsPrecision(t *testing.T) {
+	fastitest.Parallel(t)
+	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), `CREATE TABLE m (ts timestamptz NOT NULL, v smallint, big bigint) WITH (tsdb.hypertable)
+		CREATE TABLE units (factor int); INSERT INTO units VALUES (1)
+		CREATE MATERIALIZED VIEW h WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', ts), coalesce(v, 0) AS value, sum(greatest(coalesce(v, 0), big)) AS total, max(round(v::numeric, 1)) AS rounded, max(v::smallint) AS whole FROM m, units GROUP BY time_bucket('1 hour', ts), coalesce(v, 0)
+		ALTER TABLE m ALTER v TYPE float8
+		INSERT INTO m VALUES (now(), 1.26)
+		SELECT value, total, rounded, whole FROM h -- 1.26 1.26 1.3 1`)
+}
+
 // UPDATE and DELETE change frozen rows and the level above. They fail as a whole if they select any other row.
 func TestChangeFrozenRows(t *testing.T) {
 	gotest.Slow(t)

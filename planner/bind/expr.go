@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -739,6 +740,8 @@ func (b *Binder) castOf(e *ast.Cast, sc *scope) (expr.Expr, error) {
 		pos = loc(e.X) // it is the literal that is wrong
 	} else if b.naming != nil && t.Def != nil && (x.Type().Def == t.Def || x.Type().IsString()) {
 		b.naming.ShapelessCasts[e] = true
+	} else if b.naming != nil {
+		b.naming.Casts[e] = stored.Conversion{From: x.Type(), To: t}
 	}
 	return b.cast(x, t, pos)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
-	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // This file changes the query of a continuous aggregate. Its frozen buckets cannot be computed again, so
@@ -233,12 +232,11 @@ func (b *binder) retypeRollup(c *bound.Change, view *schema.Object, r *alterRows
 	}
 	options := b.Options
 	options.View, options.Catalog, options.User = after, previewCatalog{options.Catalog, after}, ""
-	list, err := parse.Parse(view.View.Text, parse.Options{})
-	if err != nil {
-		return err
+	var def bind.RollupDefinition
+	q, err := b.withoutNarrowingCasts(view, options)
+	if err == nil {
+		def, err = bind.New(options).AnalyzeRollup(view, q, true)
 	}
-	q, _ := list[0].AST.(ast.Query)
-	def, err := bind.New(options).AnalyzeRollup(view, q, true)
 	if err != nil {
 		return sqlerr.NotSupported("a type for which the query of continuous aggregate \"%s\" fails", view.Name).WithDetail("%v", err)
 	}
@@ -249,6 +247,38 @@ func (b *binder) retypeRollup(c *bound.Change, view *schema.Object, r *alterRows
 		}
 	}
 	return b.reshapeRollup(view, def, r)
+}
+
+// withoutNarrowingCasts returns the query of a view, after it has removed the casts that have widened a value and would
+// now round it. The stored text spells out implicit casts, as that of a smallint in coalesce(v, 0).
+func (b *binder) withoutNarrowingCasts(view *schema.Object, after resolve.Options) (ast.Query, error) {
+	for { // removing a cast may widen the operand of another
+		was, err := b.analyze(stored.OfView(view))
+		if err != nil {
+			return nil, err
+		}
+		now, err := bind.Analyzer{Options: after}.Analyze(stored.OfView(view))
+		if err != nil {
+			return nil, err
+		}
+		wasWidening, narrowing := map[int]bool{}, map[*ast.Cast]bool{}
+		for cast, k := range was.Casts {
+			wasWidening[cast.Type.Pos] = k.From.Base().ID != k.To.ID && k.To.Domain == nil && widens(k.From, k.To, false) // no other is implicit
+		}
+		for cast, k := range now.Casts {
+			// A float reads back from its numeric, which a function such as round may need.
+			if wasWidening[cast.Type.Pos] && !widens(k.From, k.To, false) && k.To != types.Of(types.Numeric) {
+				narrowing[cast] = true
+			}
+		}
+		if len(narrowing) == 0 {
+			q, _ := now.Tree.Statements[0].(ast.Query)
+			return q, nil
+		}
+		if err := now.RemoveCasts(narrowing); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // checkReadersOfRollups refuses a change that retypes a column of a continuous aggregate which other stored SQL reads.

@@ -311,6 +311,25 @@ func (u *Uses) numberParameters(c *Change) {
 	}
 }
 
+// RemoveCasts stores a Query without some of its casts. It changes u.Tree.
+func (u *Uses) RemoveCasts(casts map[*ast.Cast]bool) error {
+	var outerFirst []*ast.Cast
+	each(u.Tree, func(cast *ast.Cast) {
+		if casts[cast] {
+			outerFirst = append(outerFirst, cast)
+		}
+	})
+	for _, cast := range outerFirst {
+		replace(reflect.ValueOf(u.Tree), cast, cast.X)
+	}
+	sql := u.Text.Format(u.Tree)
+	refs, err := u.moveRefs(*u.Text.Refs, sql)
+	if err == nil {
+		*u.Text.SQL, *u.Text.Refs = sql, refs
+	}
+	return err
+}
+
 // replace puts e wherever the tree v has old.
 func replace(v reflect.Value, old, e ast.Expr) {
 	switch v.Kind() {

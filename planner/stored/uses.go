@@ -45,6 +45,8 @@ type Uses struct {
 	// ShapelessCasts has the casts of a string, or of a value that has the target type already. They
 	// do not depend on the fields of a row type.
 	ShapelessCasts map[*ast.Cast]bool
+	// Casts has the other casts, except those of untyped literals and of ARRAY[…].
+	Casts map[*ast.Cast]Conversion
 	// WholeRows lists the relations whose whole rows the text reads as values.
 	WholeRows []schema.ObjectID
 }
@@ -64,6 +66,9 @@ type Source struct {
 	// Access collects the columns that the text reads. It is nil for a function.
 	Access *privilege.Access
 }
+
+// Conversion has the types of a cast.
+type Conversion struct{ From, To types.Type }
 
 // Parameter is the parameter $N or, with IsField, one of its fields.
 type Parameter struct {
@@ -86,6 +91,7 @@ func NewUses(text Text, tree *Tree) *Uses {
 		Sources: map[*ast.TableAlias]Source{}, Targets: map[*string]Object{}, Constraints: map[*string]*schema.Table{},
 		Columns: map[*string]schema.Dependency{}, Fields: map[*string]schema.Dependency{}, PresentFields: map[*string]string{},
 		Parameters: map[*ast.ColumnRef]Parameter{}, Literals: map[int]Literal{}, ShapelessCasts: map[*ast.Cast]bool{},
+		Casts: map[*ast.Cast]Conversion{},
 	}
 }
 
