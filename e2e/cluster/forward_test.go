@@ -45,6 +45,7 @@ func TestForwarding(t *testing.T) {
 	for name, n := range map[string]*fastitest.ClusterNode{"follower": c.Nodes[(manager+1)%3], "gateway": c.Nodes[3]} {
 		for _, test := range []func(forwarder){
 			forwarder.learnsToForward, forwarder.looksLikeOneSession, forwarder.obeysRoles, forwarder.keepsSessionState, forwarder.waitsAndCancels,
+			forwarder.lendsBlocks, forwarder.describesWhatItRuns,
 		} {
 			t.Run(name, func(t *testing.T) {
 				test(forwarder{client{t, n.Connect(t)}, client{t, admin.Conn}, c.Nodes[manager]})

@@ -157,12 +157,6 @@ func (r *Reliance) stamp(ctx context.Context, db *DB, n int) (s readerStamp, err
 	return s, err
 }
 
-// Sync is DB.Sync, which Confirm completes.
-func (r *Reliance) Sync(ctx context.Context) error {
-	_, err := r.stamp(ctx, r.db, 1)
-	return err
-}
-
 // localCommit has the terms that a one-phase commit confirms without a further round trip, if this node leads
 // both its group and the system group. Its log entry confirms the former, and its timestamp the latter.
 type localCommit struct {

@@ -84,7 +84,7 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 	if ok {
 		f, ok = s.runner.PlanToForward(p.statement, p.params)
 	}
-	if !ok || limit > 0 && f.Plan.Fields != nil {
+	if !ok || limit > 0 && f.Plan.Fields != nil || !s.runner.IsAsDescribed(f.Plan) {
 		return s.query(ctx, p, limit, last, w)
 	}
 	guess := &s.guesses[(p.statement.Described.Fingerprint+uint64(s.runner.CurrentDatabase()))%uint64(len(s.guesses))]

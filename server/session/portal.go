@@ -87,8 +87,9 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 }
 
 // Parse makes a prepared statement.
-func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) error {
+func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32, mayRepeat bool) error {
 	s.runner.Vars.Refresh()
+	s.runner.ForgetDescription()
 	if s.runner.Prepared.Lookup(name) != nil && name != "" {
 		return s.runner.Fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
@@ -114,11 +115,7 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		s.runner.BeginImplicit() // literals may be now, the start of the transaction
 		// The client is told the result columns, which must not be those of an outdated table.
 		if statement.IsPlanned(st.Subject().AST) {
-			syncCatalog := s.runner.SyncCatalog
-			if name == "" {
-				syncCatalog = s.runner.SyncCatalogForParse
-			}
-			if err := syncCatalog(ctx); err != nil {
+			if err := s.runner.SyncCatalogForParse(ctx, mayRepeat && isForwardable(st.AST)); err != nil {
 				return s.runner.Fail(err, text)
 			}
 			if err := s.runner.AdmitPlanning(ctx, st); err != nil {
@@ -206,6 +203,9 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 	s.runner.BeginImplicit() // parameters may be now, the start of the transaction
 	p := &portal{name: b.Portal, statement: st, at: s.runner.Engine.Clock()}
 	if err := s.bind(p, b); err != nil {
+		if s.runner.IsDescriptionOutdated(ctx) { // for example, a parameter is a new label of an enum
+			return pgwire.ErrRepeat
+		}
 		return s.failBeforeRun(st, err, st.Text)
 	}
 	if old, taken := s.portals[b.Portal]; taken {

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -83,10 +84,12 @@ func (s *Session) Execute(ctx context.Context, name string, limit uint32, w *pgw
 		w.Empty()
 		return nil
 	}
-	if err := s.execute(ctx, p, limit, w.SyncFollows(), w); err != nil {
-		return s.runner.Fail(err, p.statement.Text)
+	defer s.runner.ForgetDescription()
+	err := s.execute(ctx, p, limit, w.SyncFollows(), w)
+	if err == nil || errors.Is(err, pgwire.ErrRepeat) {
+		return err
 	}
-	return nil
+	return s.runner.Fail(err, p.statement.Text)
 }
 
 // execute runs a portal, for at most limit rows (0: all). last says that nothing
@@ -122,7 +125,10 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	if err != nil || last {
 		err = s.runner.Settle(err)
 	}
-	hasReturned = true
+	if hasReturned = true; errors.Is(err, pgwire.ErrRepeat) {
+		s.runner.UncountStatement()
+		return err
+	}
 	s.endExecution(p, measured, began, err)
 	if p.done {
 		s.runner.ResetTimeout()
@@ -219,6 +225,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		columns []pgwire.Column
 		// isSuspendable says that the portal stays open until the client has fetched all rows.
 		isSuspendable bool
+		isAccepted    bool
 		// arguments are those of a CALL, whose plan computes them.
 		arguments []vector.Datum
 		// late has the rows of an autocommit statement that writes. It hears of conflicts only at its
@@ -227,7 +234,10 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		rows int64
 	)
 	accept := func(plan *statement.Plan) (how statement.Opening, err error) {
-		how.Params, columns = p.params, plan.Columns()
+		if !s.runner.IsAsDescribed(plan) {
+			return how, pgwire.ErrRepeat
+		}
+		how.Params, columns, isAccepted = p.params, plan.Columns(), true
 		if isSuspendable = limit > 0 && columns != nil && plan.Procedure == nil; isSuspendable {
 			how.Lifetime = s.lifetimeOfPortal(plan, p.params, int64(limit))
 		}
@@ -264,6 +274,8 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	}
 	plan, err := s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement, Params: p.params}, sink)
 	switch {
+	case err != nil && !isAccepted && ctx.Err() == nil && s.runner.IsDescriptionOutdated(ctx):
+		return pgwire.ErrRepeat // the types of the parameters may be at fault
 	case err != nil:
 		return err
 	case plan.Procedure != nil:

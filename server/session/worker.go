@@ -151,7 +151,7 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 		return err
 	case errors.Is(context.Cause(ctx), txn.ErrNeedsOrigin):
 		reply(verdict{kind: verdictNeedsOrigin}, false, nil)
-	case !isSQL || isAboutNode(failure) || errors.Is(context.Cause(ctx), txn.ErrNotForwarded):
+	case !isSQL || isAboutNode(failure) || r.View().DefinitionsRev() != q.definitions || errors.Is(context.Cause(ctx), txn.ErrNotForwarded):
 		reply(verdict{kind: verdictMiss}, false, nil)
 	default:
 		position, v := failure.Pos, w.judge(nodeWaits) // the origin turns the position into characters

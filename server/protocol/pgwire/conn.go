@@ -59,7 +59,8 @@ type conn struct {
 	// endReason, if set, replaces the error of a shutdown.
 	endReason atomic.Pointer[sqlerr.Error]
 
-	wakeup wakeup
+	repetition repetition
+	wakeup     wakeup
 	// listening is set while notifications may be sent: the session listens on a channel, and the
 	// last ReadyForQuery was outside a transaction.
 	listening bool
@@ -282,7 +283,7 @@ func (c *conn) dispatch(typ byte, body []byte) error {
 		return fatal(sqlerr.ProtocolViolation, "unexpected message type 0x70")
 	default:
 		c.unsynced = true
-		if err := c.extended(typ, body); err != nil {
+		if err := c.repeatIfAsked(typ, c.extended(typ, body)); err != nil {
 			switch {
 			case final(err):
 				return err
@@ -336,7 +337,9 @@ func (c *conn) extended(typ byte, body []byte) error {
 		if err := m.Decode(body); err != nil {
 			return errFormat()
 		}
-		err := c.run(func(ctx context.Context) error { return c.handler.Parse(ctx, m.Name, m.Query, m.ParameterOIDs) })
+		err := c.run(func(ctx context.Context) error {
+			return c.handler.Parse(ctx, m.Name, m.Query, m.ParameterOIDs, c.keepForRepeat(m.Name))
+		})
 		if err == nil {
 			c.out.message(&pgproto3.ParseComplete{})
 		}
@@ -483,7 +486,7 @@ func (c *conn) fail(err error) {
 // failExtended answers an error and drops what comes up to Sync, a Flush too.
 func (c *conn) failExtended(err error) {
 	c.fail(err)
-	c.skipping, c.owed = true, true
+	c.skipping, c.owed, c.frames.isKeeping = true, true, false
 }
 
 // ready appends ReadyForQuery.

@@ -31,6 +31,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type fake struct {
 	mu    sync.Mutex
 	calls []string // guarded by mu
+	// isStale makes Execute ask for a repetition.
+	isStale bool
 }
 
 func (h *fake) call(format string, args ...any) {
@@ -94,9 +96,9 @@ func (h *fake) Query(ctx context.Context, text string, w *Writer) error {
 	return nil
 }
 
-func (h *fake) Parse(_ context.Context, name, text string, oids []uint32) error {
+func (h *fake) Parse(_ context.Context, name, text string, oids []uint32, mayRepeat bool) error {
 	h.call("parse %q %q %v", name, text, oids)
-	if text == "fail" {
+	if h.isStale = text == "stale" && mayRepeat; text == "fail" {
 		return sqlerr.New(sqlerr.SyntaxError, "failed")
 	}
 	return nil
@@ -117,6 +119,9 @@ func (h *fake) DescribePortal(context.Context, string) ([]Column, []int16, error
 
 func (h *fake) Execute(ctx context.Context, portal string, limit uint32, w *Writer) error {
 	h.call("execute %q %d sync=%v", portal, limit, w.SyncFollows())
+	if h.isStale {
+		return ErrRepeat
+	}
 	if portal == "copy" {
 		return h.Query(ctx, portal, w)
 	}
@@ -333,6 +338,22 @@ func TestSyncFollows(t *testing.T) {
 	send(t, c, frame('E', "p\x00\x00\x00\x00\x07"), frame('E', "q\x00\x00\x00\x00\x00"), frame('S', ""))
 	require.Equal(t, "C(EXECUTED) C(EXECUTED) Z", kinds(read(t, c)))
 	require.Equal(t, []string{`execute "p" 7 sync=false`, `execute "q" 0 sync=true`, "sync failed=false"}, h.log())
+}
+
+// The messages of one statement are served again, once, if they have arrived together. The client gets one set of replies.
+func TestRepeat(t *testing.T) {
+	_, dial := serve(t, Options{})
+	parse, bind := frame('P', "\x00stale\x00\x00\x00"), frame('B', strings.Repeat("\x00", 8))
+	describe, execute, sync := frame('D', "P\x00"), frame('E', strings.Repeat("\x00", 5)), frame('S', "")
+	for calls, messages := range map[int][][]byte{
+		13: {parse, bind, describe, execute, parse, bind, describe, execute, sync},
+		7:  {parse, frame('H', ""), bind, describe, execute, parse, bind, frame('H', ""), describe, execute, sync},
+	} {
+		c, h := dial()
+		send(t, c, messages...)
+		require.Equal(t, "1 2 n C(EXECUTED) 1 2 n C(EXECUTED) Z", kinds(read(t, c)))
+		require.Len(t, h.log(), calls)
+	}
 }
 
 // TestCancel cancels with the right and the wrong secret.

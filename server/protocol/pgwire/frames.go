@@ -42,6 +42,10 @@ type frames struct {
 	r          io.Reader
 	buf        []byte
 	start, end int // unread bytes are buf[start:end]
+	// last is where the last frame has begun, or below 0 if its header is gone. While isKeeping is set, the bytes from
+	// kept on stay where they are.
+	last, kept int
+	isKeeping  bool
 	// small is the connection's own buffer while buf is a borrowed one.
 	small []byte
 	// data counts the bytes of a CopyData body not yet taken by copyData.
@@ -126,7 +130,7 @@ func (f *frames) advance() (typ byte, body []byte, err error) {
 	if err := f.fill(n); err != nil {
 		return typ, nil, unexpected(err)
 	}
-	body = f.buf[f.start : f.start+n : f.start+n]
+	body, f.last = f.buf[f.start:f.start+n:f.start+n], f.start-5
 	f.start += n
 	return typ, body, nil
 }
@@ -236,6 +240,9 @@ func (f *frames) discard(n int) error {
 
 // shrink gives back a buffer of more than keep bytes once nothing unread is in it.
 func (f *frames) shrink(keep int) {
+	if f.isKeeping {
+		return
+	}
 	if f.start == f.end && cap(f.buf) > keep {
 		returnBuffer(f.buf)
 		if cap(f.small) > bufferIdle {

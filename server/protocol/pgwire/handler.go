@@ -23,8 +23,8 @@ type Handler interface {
 	// their results to w.
 	Query(ctx context.Context, text string, w *Writer) error
 	// Parse makes a prepared statement; name "" replaces the unnamed one. oids
-	// may be shorter than the parameters; 0 leaves a type open.
-	Parse(ctx context.Context, name, text string, oids []uint32) error
+	// may be shorter than the parameters; 0 leaves a type open. mayRepeat allows ErrRepeat.
+	Parse(ctx context.Context, name, text string, oids []uint32, mayRepeat bool) error
 	// Bind makes a portal. It decodes the values before it returns: they alias
 	// the frame.
 	Bind(ctx context.Context, b Bind) error

@@ -1,10 +1,8 @@
 package statement
 
 import (
-	"context"
 	"errors"
 
-	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -18,22 +16,13 @@ type deferral struct {
 	reliance *txn.Reliance
 	// mark is the position of their first reply.
 	mark int64
-	// described is the catalog revision with which a Parse message among them has been answered, or 0.
-	described int64
-	// hasRun says that a statement has begun, and hasResults that one has ended.
-	hasRun, hasResults bool
+	// hasResults says that a statement among them has ended.
+	hasResults bool
 }
 
 // DeferConfirmation lets the running statement defer its confirmations. All its rows must go to the client's connection.
 func (r *Runner) DeferConfirmation() {
-	if !r.hasMetDeposed {
-		r.beginDeferral()
-		r.deferral.hasRun = r.deferral.reliance != nil
-	}
-}
-
-func (r *Runner) beginDeferral() {
-	if r.deferral.reliance != nil || !r.Vars.Values().Shortcuts {
+	if r.hasMetDeposed || r.deferral.reliance != nil || !r.Vars.Values().Shortcuts {
 		return
 	}
 	if reliance := r.Engine.DB.NewReliance(); reliance != nil {
@@ -49,39 +38,13 @@ func (r *Runner) setDeferral(d deferral, gate pgwire.Gate) {
 	}
 }
 
-// SyncCatalogForParse is SyncCatalog for the unnamed statement, whose run usually follows and shares the confirmation.
-func (r *Runner) SyncCatalogForParse(ctx context.Context) error {
-	if r.beginDeferral(); r.deferral.reliance == nil {
-		return r.SyncCatalog(ctx)
-	}
-	if err := r.deferral.reliance.Sync(ctx); err != nil {
-		return r.WithCause(ctx, r.Translate(err))
-	}
-	if r.deferral.described == 0 {
-		r.deferral.described = r.Engine.Catalog.View().DefinitionsRev()
-	}
-	return r.RefreshCatalog(ctx)
-}
-
 // Confirm confirms what the request has relied on, and defers nothing from now on. Any goroutine of a statement may call it.
 func (r *Runner) Confirm() error {
-	d := &r.deferral
-	d.reliance.Close()
-	err := d.reliance.Confirm()
-	if err == nil || !d.hasRun && r.isDescriptionCurrent() {
-		return nil
+	r.deferral.reliance.Close()
+	if err := r.deferral.reliance.Confirm(); err != nil {
+		return r.Translate(err)
 	}
-	return r.Translate(err)
-}
-
-// isDescriptionCurrent reports whether the answers to Parse messages are right although they have come from a deposed manager.
-func (r *Runner) isDescriptionCurrent() bool {
-	if r.deferral.described == 0 {
-		return true
-	}
-	ctx, cancel := r.DetachedContext(route.RetryFor)
-	defer cancel()
-	return r.Engine.DB.Sync(ctx) == nil && r.Engine.Catalog.View().DefinitionsRev() == r.deferral.described
+	return nil
 }
 
 // Settle ends the deferral of messages whose outcome is err, and returns what to report instead. If they cannot be
@@ -97,7 +60,7 @@ func (r *Runner) settle(err error, point *restartPoint) error {
 	r.Backend.Task.StepAside() // a follower has to answer
 	failure := r.Confirm()
 	// The results of earlier statements, which cannot run again, are void too.
-	mayRepeat := failure != nil && point != nil && !d.hasResults && point.replies >= d.mark && r.isDescriptionCurrent()
+	mayRepeat := failure != nil && point != nil && !d.hasResults && point.replies >= d.mark
 	if r.setDeferral(deferral{}, nil); failure == nil {
 		return err
 	}

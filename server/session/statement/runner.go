@@ -83,6 +83,8 @@ type Runner struct {
 	// hasMetDeposed says that a confirmation of the client's statement has failed, and hasLostReplies that the
 	// replies to earlier messages were withdrawn for that. isLast is the argument of EnterStatement.
 	hasMetDeposed, hasLostReplies, isLast bool
+	// described is the catalog revision by which a Parse has been answered that its run has yet to confirm, or 0.
+	described int64
 	// flushed is when notices were last sent in the middle of a statement.
 	flushed time.Time
 	// kind is the admission.Ticket.Kind of the client's statement.
@@ -238,7 +240,6 @@ func (r *Runner) EnterStatement(text string, fingerprint uint64, isLast bool, to
 	r.tx.alone = isLast && r.tx.status == Implicit && r.tx.statements == 1
 	r.tx.frame, r.isCommitted, r.replies = frame{}, false, to
 	r.kind, r.isLast, r.hasMetDeposed, r.hasLostReplies = fingerprint, isLast, false, false
-	r.deferral.hasRun = r.deferral.reliance != nil
 	return r.active(text)
 }
 
@@ -248,7 +249,7 @@ func (r *Runner) LeaveStatement() {
 	r.Slots.Confirm()
 	r.SendNotices()
 	r.tx.frame, r.replies = frame{}, nil
-	r.deferral.hasResults = r.deferral.hasRun
+	r.deferral.hasResults = r.deferral.reliance != nil
 	if r.restsLongParams {
 		r.resting.forgetAll()
 		r.restsLongParams = false

@@ -276,7 +276,7 @@ func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 // back if one of them has failed.
 func (r *Runner) EndImplicit(ctx context.Context, failed bool) (err error) {
 	defer r.idle()
-	r.due = time.Time{}
+	r.due, r.described = time.Time{}, 0
 	if !failed && r.tx.status == Implicit {
 		err = r.Commit(ctx)
 	}
