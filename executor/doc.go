@@ -43,6 +43,5 @@
 //   - sqlfunc: runs functions in LANGUAGE sql that the planner has not inlined.
 //   - plpgsql: the interpreter of PL/pgSQL.
 //   - fragment: runs parts of a plan on the nodes that lead the shards.
-//   - delegate: runs a short autocommit statement as a whole on the node that leads its group, and
-//     of other statements the search and the locks of a lease.
+//   - footprint: finds the plans that are certain to be short, and the rows that they can touch.
 package executor

@@ -31,7 +31,8 @@
 // DDL that any node has acknowledged.
 //
 // A provisional statement begins without a timestamp, and checks afterwards that its metadata and its
-// leader were current (provisional.go). It may be delegated to that leader as a whole (delegate.go).
+// leader were current (provisional.go). A node may forward any statement to that leader (forward.go), and
+// lend it an open transaction for that (loan.go).
 //
 // # Routing a row
 //

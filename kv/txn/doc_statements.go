@@ -68,29 +68,48 @@ package txn
 //
 // # Forwarded statements
 //
-// Any other node, the origin, may forward an autocommit statement to the manager (DB.Forward). There it
-// is a Guest, and runs in transactions of the manager's own coordinator, with its locks and its horizon.
+// A node, the origin, may forward a statement to the leader of a group (DB.Forward). There it is a Guest. An
+// autocommit statement runs in transactions of that node's own coordinator, with its locks and its horizon.
 //
 //   - The origin must be able to name every commit, because it may lose the stream at any moment. So each
 //     reply brings it a ticket, which is an unused transaction ID, for a later request. The request adds the
-//     group and the attempt timestamp that it expects. The manager commits without waiting only under
+//     group and the attempt timestamp that it expects. The leader commits without waiting only under
 //     exactly that name. Otherwise it sends the name and waits for an answer.
 //   - If the stream breaks, the origin asks the named group to record an abort, and the first decision
-//     stands. Only after an abort does it run the statement itself. The manager sends the reply before
+//     stands. Only after an abort does it run the statement itself. The leader sends the reply before
 //     it commits, so the origin almost always has it. If not, the client gets 08007 (transaction_resolution_unknown).
 //   - A statement without effects leaves its confirmation to the origin, if that is one of three voters
-//     of each group that it has used. The manager still had each term after its last use, and the origin
+//     of each group that it has used. The leader still had each term after its last use, and the origin
 //     has it when the reply arrives. They are a majority, so no later leader existed at the last use.
+//   - On any leader but the manager, such a statement is provisional, and the origin checks its basis too. It takes
+//     a timestamp while the leader works, and another if R is above that one: the rows may then have come with
+//     DDL that neither node has heard of.
+//
+// # Lent transactions
+//
+// A statement of an open READ COMMITTED transaction is forwarded together with that transaction: its ID, its
+// buffered writes, its locks and their terms. The borrower works under that ID, commits nothing, and sends the new
+// state back. So the transaction is whole at its origin between any two statements, and commits from there.
+//
+//   - The origin answers for the ID when leaders ask whether it is open, and holds the horizon at a timestamp from
+//     before the request. Both therefore cover the borrower's locks and writes.
+//   - The origin sets a savepoint first. A borrower that fails returns to it. So does the origin if it cannot
+//     confirm the borrower's terms, and it then runs the statement itself.
+//   - Weak table locks are in each node's memory. The borrower takes the new ones without waiting, and the origin
+//     takes them again when the reply arrives. It refuses the statement if anybody has had a conflicting lock in between.
+//   - If the stream breaks, the borrower may yet lock rows, or return to the savepoint and so release later locks.
+//     A transaction that has nothing so far goes on under a new ID, and any other fails. A statement that locks
+//     nothing is told of no locks, so it can be repeated.
 //
 // # Statements without a timestamp
 //
 // In a cluster, a short autocommit statement under READ COMMITTED is *provisional*: it begins
 // without asking the oracle, and is confirmed once, usually by its commit (Txn.BeginProvisional).
-// executor/delegate says which plans qualify. A statement that reads needs all shards of its tables
+// executor/footprint says which plans qualify. A statement that reads needs all shards of its tables
 // in one group, and some of those tables may have no shard at all. Of a regular table with
 // partitions, only one partition counts if the statement's constants and parameters confine all rows
 // that it reads and writes to that partition. A plain INSERT or COPY reads nothing, and leaves its
-// keys to the commit. A delegated query for the latest rows of a series needs only the last slices in
+// keys to the commit. A forwarded query for the latest rows of a series needs only the last slices in
 // one group, and fails if a scan goes beyond them (provisional_recent.go).
 //
 // The statement uses its node's copy of the metadata, which is its *basis*. It runs on the group's
@@ -128,42 +147,7 @@ package txn
 // their locks as always (I6). DDL such as REVOKE, new shards and moves are announced before they
 // take effect, so the revision has them.
 //
-// # Delegated statements
-//
-// If another node leads the group, the coordinator sends it the whole statement (Txn.Delegate).
-// That node, the site, runs it provisionally and commits it under the coordinator's transaction ID
-// and attempt timestamp. The coordinator holds the table locks, and tells sweepers that the
-// transaction is open. The site commits only in one phase, waits at most 100 ms for a row lock, and
-// declines the statement after any error.
-//
-//   - A statement that writes. The site sends the result before it proposes the commit, and the
-//     outcome afterwards. If the outcome does not arrive, the coordinator asks the group to record
-//     an abort, and the first decision stands. Only then may it run the statement again. If the
-//     commit stands but the result is lost, the client gets 08007 (transaction_resolution_unknown).
-//   - A write that is cancelled. The coordinator asks the group to record an abort before it ends
-//     the stream. If the commit has won, it reads the result and reports success (delegate_cancel.go).
-//   - A statement with a predictable result. The coordinator may predict that the statement changes
-//     exactly one row. The site then skips the message with the result and sends only the outcome.
-//     It declines to commit any other result, so the coordinator knows the result even if the reply
-//     is lost.
-//   - A statement that writes nothing. No log entry proves that the site still leads the group, so
-//     the coordinator's request carries a witness that confirms the term. Meanwhile the coordinator
-//     takes a timestamp, and checks its basis against that timestamp's revision. The site returns R
-//     with the result.
-//   - R is rarely above the coordinator's timestamp. The rows may then have come with DDL that
-//     neither node has heard of, so the coordinator checks the basis again with a new timestamp.
-//   - The site may lose its leadership after the witness was taken, and R may then be above the new
-//     leader's first commits. The result is still correct. The site has applied none of those
-//     commits, and all of its own are below them. So it returns the state at one timestamp within
-//     the statement.
-//   - Short queries travel in batches (Txn.DelegateQuery). A coordinator has one batch on its way
-//     to each site, and the queries that arrive meanwhile form the next one (kv/base/batch). A second
-//     batch leaves with 4 queries, and any further one with 16. The batch takes one timestamp as it
-//     leaves, when all its queries have begun. If the coordinator or the site is the manager, that
-//     timestamp needs no messages of its own (Oracle.NowWithCall). A query that has not finished
-//     after 100 ms is sent again by itself, so that it delays the others no longer.
-//
-// docs/cluster-queries.md counts the resulting round trips.
+// docs/benchmarks.md counts the resulting round trips.
 //
 // # Locking a row by its key
 //
@@ -175,26 +159,3 @@ package txn
 // The scan of such a statement finds the row at R and locks it at once. If the row has changed, the
 // scan takes a new R and reads the row again. The statement has used nothing of the old snapshot,
 // so this equals a restart. If the catalog has changed too, it does restart.
-//
-// If another node leads the row of a regular table, the coordinator does not wait for R
-// (Txn.StatementByKey):
-//
-//  1. It locks the table, and sends one request to the row's leader while it asks the oracle for R.
-//  2. The leader passes the read barrier of the key, for all timestamps. The request's witness
-//     confirms its term.
-//  3. If the row exists, the leader locks it and then reads its newest version. It returns that
-//     version and the lock's term.
-//  4. If the version is above R, the coordinator takes another R. It then checks the plan and the
-//     privileges against R's revision, as for any statement.
-//  5. The scan uses the version without a request. If there was no row, it reads at R as usual.
-//
-// The version stays the newest while the lock lasts, so it is the one at R. The exception is a lock
-// that is lost before R is reserved. The statement then still sees every commit that was
-// acknowledged before it began, because of step 2. Its commit fails, because it names the term that
-// has ended, or because its coordinator has been fenced. I6 does not rest on the lock either. The
-// write is validated not against R, but against the version's own timestamp or one from before the
-// request, whichever is higher.
-//
-// Such a statement takes one round trip through any node, and two if the row is missing or changes
-// meanwhile. With three voters, TPC-B in one group takes 7 on the leader's node and 8 through
-// another.

@@ -18,7 +18,8 @@
 //
 // The clients of such a cluster use any node. They cover statements with and without locks, all
 // isolation levels, savepoints, staged writes, segments, locks by key (keylock_test.go), and provisional and
-// forwarded statements (provisional_test.go), for which some worlds keep the table in one group.
+// forwarded statements (provisional_test.go), for which some worlds keep the table in one group. Half of their
+// transactions are lent to other nodes where they can be (loan_test.go).
 // Three in five of these worlds collect old versions, so the final check knows fewer commit timestamps.
 // In two of five, the rows also move into segments whenever the clients pause. In two of three, some
 // nodes schedule even their small commits (scheduled_test.go has scenarios for that).
