@@ -98,13 +98,10 @@ func (w *table) takenInClosed(ctx context.Context, runs []run) (map[uint16][]byt
 
 // committedInClosed returns those of the keys that have a row now.
 func (w *table) committedInClosed(ctx context.Context, wanted []closedKey) ([]closedKey, error) {
-	remote := w.t.db.shared() // then each probe passes its own barrier
-	if !remote {
-		if err := w.catchUpIn(ctx, groupsOfKeys(wanted)); err != nil {
-			return nil, err
-		}
+	if err := w.catchUpIn(ctx, groupsOfKeys(wanted)); err != nil {
+		return nil, err
 	}
-	seek, err := w.newKeyProber(ctx, remote)
+	seek, err := w.newKeyProber(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +113,7 @@ func (w *table) seenInClosed(ctx context.Context, wanted []closedKey, latest boo
 	if len(wanted) == 0 {
 		return nil, nil
 	}
-	seek := w.t.statement().newProber(w.tbl.Storage(), w.t.db.shared())
+	seek := w.t.statement().newProber(w.tbl.Storage())
 	if !seek.Remote() {
 		for group := range groupsOfKeys(wanted) {
 			if err := w.t.statement().local().Barrier(ctx, group, w.tbl.Storage()); err != nil {

@@ -174,12 +174,12 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			at = i
 		}
 	}
-	own, remote := &writebuf.Lookup{}, t.db.shared()
-	seek := t.statement().newProber(tbl.Storage(), remote)
+	own := &writebuf.Lookup{}
+	seek := t.statement().newProber(tbl.Storage())
 	// An index that was rebuilt after the snapshot has only later entries. Their rows tell whether they are too new.
 	isRebuilt := at >= 0 && w.entries.list[at].Since > t.readTS && t.db.knowsLockPurposes()
 	if isRebuilt {
-		if seek, err = w.newKeyProber(ctx, remote); err != nil {
+		if seek, err = w.newKeyProber(ctx); err != nil {
 			return err
 		}
 	}
@@ -217,7 +217,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		if len(first) == 0 || !first[0].State.Live() {
 			continue
 		}
-		if moved && !remote { // a probe passes the barrier itself
+		if moved && !seek.Remote() { // a probe passes the barrier itself
 			if len(rows) == 1 && at < 0 {
 				err = t.statement().local().KeyBarrier(ctx, first[0].Group, first[0].ID, key)
 			} else {
@@ -235,7 +235,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			own.Want(locator, i)
 		}
 		locators[i], arena = locator, locator[len(locator):]
-		if remote {
+		if seek.Remote() {
 			seek.Want(first[0].Group, locators[i])
 		}
 	}

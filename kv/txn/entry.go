@@ -138,17 +138,14 @@ func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []
 	if w.unseen {
 		return w.judge(own, nil, cols, runs)
 	}
-	remote := w.t.db.shared() // then each probe passes its own barrier
-	if !remote {
-		if err := w.catchUpIn(ctx, groups); err != nil {
-			return err
-		}
+	if err := w.catchUpIn(ctx, groups); err != nil {
+		return err
 	}
 	if err := w.lockEntries(ctx, runs); err != nil {
 		return err
 	}
-	seek, err := w.newKeyProber(ctx, remote)
-	if err == nil && remote {
+	seek, err := w.newKeyProber(ctx)
+	if err == nil && seek.Remote() {
 		err = w.probeEntries(ctx, &seek, runs)
 	}
 	if err != nil {

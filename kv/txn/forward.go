@@ -34,6 +34,9 @@ const (
 	forwardAnswered
 )
 
+// returnTimeout is how long a deposed leader may take to give a lent transaction back.
+const returnTimeout = time.Second
+
 var (
 	// ErrNotForwarded means that a forwarded job has had no effect and never will, so its origin may run it.
 	ErrNotForwarded = errors.New("txn: the leader has not run the statement")
@@ -152,8 +155,12 @@ func (db *DB) Forward(ctx context.Context, job *Job) ([]byte, error) {
 
 	streaming, hangUp := context.WithCancelCause(wire.Brief(context.WithoutCancel(ctx)))
 	defer hangUp(nil)
-	defer group.Watch(streaming, node, hangUp)()
-	defer context.AfterFunc(ctx, func() { f.cancel(streaming, hangUp) })()
+	onNewLeader := hangUp
+	if f.loan != nil { // hanging up would end the transaction, so a borrower that is alive may give it back first
+		onNewLeader = func(error) { go f.cancel(streaming, hangUp, returnTimeout) }
+	}
+	defer group.Watch(streaming, node, onNewLeader)()
+	defer context.AfterFunc(ctx, func() { f.cancel(streaming, hangUp, learnTimeout) })()
 	last, err := f.exchange(ctx, streaming, w.B)
 	switch {
 	case err == nil:
@@ -250,10 +257,10 @@ func (f *forwarding) confirmBasis(ctx context.Context, basis *replica.Basis, rea
 }
 
 // cancel asks the leader to cancel the job, until the stream has ended. One call would not do, because it may
-// overtake the request. It gives the stream up after learnTimeout.
-func (f *forwarding) cancel(streaming context.Context, hangUp context.CancelCauseFunc) {
+// overtake the request. It gives the stream up after a limit.
+func (f *forwarding) cancel(streaming context.Context, hangUp context.CancelCauseFunc, limit time.Duration) {
 	defer hangUp(nil)
-	ctx, stop := context.WithTimeout(streaming, learnTimeout)
+	ctx, stop := context.WithTimeout(streaming, limit)
 	defer stop()
 	defer context.AfterFunc(f.db.halted, stop)()
 	for pause := time.Millisecond; ctx.Err() == nil; pause = min(2*pause, time.Second) {

@@ -23,6 +23,10 @@ const maxUnblockedSend = 4 << 10
 
 // Guest is a job that another node has forwarded to this one; see forward.go. It belongs to the job's goroutine.
 type Guest struct {
+	// ReturnsNoRows lets the reply wait for the outcome of its commit. If this machine fails in between, the
+	// client hears of an unknown outcome, but misses no rows that the statement has taken from a queue.
+	ReturnsNoRows bool
+
 	db     *DB
 	origin schema.NodeID
 	pipe   wire.Pipe
@@ -185,6 +189,8 @@ func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ sc
 	// The transaction holds its locks meanwhile, and they are this node's, so fencing a frozen origin would not free them.
 	if awaitsAnswer || len(w.B) > maxUnblockedSend {
 		defer time.AfterFunc(route.RetryFor, func() { wire.HangUp(g.pipe) }).Stop()
+	} else if g.ReturnsNoRows {
+		wire.HoldNext(g.pipe)
 	}
 	if err = g.pipe.Send(w.B); err == nil && awaitsAnswer {
 		_, err = g.pipe.Recv()

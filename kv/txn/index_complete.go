@@ -127,7 +127,7 @@ func (c *completion) lacking(ctx context.Context, w *table, locators *vector.Vec
 		}
 		return err
 	}
-	seek := c.t.statement().newProber(w.tbl.Storage(), c.t.db.shared())
+	seek := c.t.statement().newProber(w.tbl.Storage())
 	defer func() { err = errors.Join(err, seek.Close()) }()
 	if seek.Remote() {
 		err = eachEntry(func(uint16) error {

@@ -287,11 +287,8 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 		}
 		return err
 	}
-	remote := w.t.db.shared() // then each probe passes its own barrier
-	if !remote {
-		if err := w.catchUp(ctx, runs); err != nil {
-			return err
-		}
+	if err := w.catchUp(ctx, runs); err != nil {
+		return err
 	}
 	if err := w.judgeEntries(ctx, cols, runs); err != nil {
 		return err
@@ -299,7 +296,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	if err := w.lockInserted(ctx, runs); err != nil {
 		return err
 	}
-	seek, err := w.newKeyProber(ctx, remote)
+	seek, err := w.newKeyProber(ctx)
 	if err != nil {
 		return err
 	}
@@ -307,7 +304,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	if len(runs) == 1 && len(runs[0].rows) == 1 {
 		seek.Access = rowstore.One
 	}
-	if remote {
+	if seek.Remote() {
 		if err := w.probeKeys(ctx, &seek, runs); err != nil {
 			return err
 		}
@@ -351,6 +348,9 @@ func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (*writeb
 // catchUp waits until everything that was committed before the statement is applied
 // in the groups where the keys of runs are at home.
 func (w *table) catchUp(ctx context.Context, runs []run) error {
+	if w.t.statement().asksLeaders() {
+		return nil
+	}
 	if len(runs) == 1 && len(runs[0].rows) == 1 && w.t.isolation == ReadCommitted {
 		to, key := runs[0].to, w.enc.Key(int(runs[0].rows[0]))
 		if w.route.KeyCheck == layout.InRowPlace {
@@ -381,6 +381,9 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 
 // catchUpIn is catchUp for groups.
 func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{}) error {
+	if w.t.statement().asksLeaders() {
+		return nil
+	}
 	if w.t.isolation == ReadCommitted {
 		for g := range groups {
 			if err := w.t.statement().local().Barrier(ctx, g, w.tbl.Storage()); err != nil {

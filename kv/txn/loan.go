@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/wire"
@@ -155,6 +156,8 @@ type borrowed struct {
 	advisory *Advisory
 	before   Mark
 	isKept   bool
+	// hasLost is set when a release of advisory locks has failed, and so may yet release later ones.
+	hasLost atomic.Bool
 }
 
 // borrow decodes what Txn.lend has written. The caller must call giveBack even after an error.
@@ -162,10 +165,11 @@ func (g *Guest) borrow(r *wire.Reader) error {
 	db := g.db
 	t := db.beginAs(route.ReadTxnID(r), ReadCommitted)
 	t.guest, t.Early, t.buffered.Refuse = g, true, g.NeedOrigin
-	a := &Advisory{db: db, owner: route.ReadTxnID(r), lost: func() {}, held: map[advisoryLock]int{}, isGuest: true, isBorrowed: true}
+	a := &Advisory{db: db, owner: route.ReadTxnID(r), held: map[advisoryLock]int{}, isGuest: true, isBorrowed: true}
 	a.term.Store(r.Uint())
 	a.inTxn = a.HoldsAny()
 	g.loan = &borrowed{t: t, advisory: a}
+	a.lost = func() { g.loan.hasLost.Store(true) }
 	err := t.readGroups(r)
 	if err == nil {
 		err = t.readTables(r, func(storage schema.TableID, m tablelock.Mode, level uint32) error {
@@ -192,7 +196,9 @@ func (b *borrowed) giveBack(w *wire.Writer) (err error) {
 	w.Int(t.db.neededRev())
 	t.writeState(w, b.before.ends)
 	b.advisory.writeBorrowed(w)
-	err = errors.Join(err, t.doomed)
+	if err = errors.Join(err, t.doomed); b.hasLost.Load() {
+		err = ErrLost
+	}
 	t.locked, t.advisory = nil, nil
 	t.end()
 	return err

@@ -39,9 +39,7 @@ func (t *Txn) rowIDs(ctx context.Context, tbl *schema.Table, n int) (first schem
 			return 0, txnerr.FromGroup(err)
 		}
 	}
-	if t.db.shared() {
-		pool.advance(first+schema.Timestamp(n), spare)
-	}
+	pool.advance(first+schema.Timestamp(n), spare)
 	return first, nil
 }
 

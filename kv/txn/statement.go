@@ -45,6 +45,10 @@ func (s statement) remote() *remotescan.Statement {
 	return &remotescan.Statement{Env: &s.t.db.sites, Local: *s.local(), Coordinator: s}
 }
 
+// asksLeaders reports whether reads go to the leaders of their groups, where each passes its own barrier. Otherwise
+// all groups are led here for good, and the reader passes the barriers first.
+func (s statement) asksLeaders() bool { return s.t.db.shared() }
+
 // open opens a scan, wherever its groups are led.
 func (s statement) open(ctx context.Context, spec *read.Spec) (read.Scan, error) {
 	if s.t.db.shared() {
@@ -117,17 +121,17 @@ type scanPin struct{ holder *Txn }
 func (p scanPin) Release() { p.holder.db.readers.leave(p.holder) }
 
 // newProber returns a prober of the committed versions that the statement sees. The caller closes it.
-func (s statement) newProber(storage schema.TableID, remote bool) remotescan.Prober {
-	if remote {
+func (s statement) newProber(storage schema.TableID) remotescan.Prober {
+	if s.asksLeaders() {
 		return s.t.db.sites.NewProber(s.Point(storage))
 	}
 	return s.t.db.sites.NewLocalProber(s.t.readTS, s.t.readTS)
 }
 
 // newKeyProber returns a prober for checks of uniqueness, which have to see every commit so far.
-func (w *table) newKeyProber(ctx context.Context, remote bool) (p remotescan.Prober, err error) {
+func (w *table) newKeyProber(ctx context.Context) (p remotescan.Prober, err error) {
 	t := w.t
-	if !remote {
+	if !t.statement().asksLeaders() {
 		return t.db.sites.NewLocalProber(mvcc.MaxTimestamp, t.readTS), nil
 	}
 	point := t.statement().Point(w.tbl.Storage())

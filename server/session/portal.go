@@ -332,20 +332,22 @@ func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32,
 	}
 	_, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
-	if _, err := s.runner.Plan(st); err != nil {
-		return nil, nil, s.runner.Fail(err, st.Text)
-	}
+	columns, err := s.described(ctx, st)
 	var params []uint32
 	for _, t := range st.ParamTypes {
 		params = append(params, t.OID())
 	}
-	columns, err := s.described(st)
 	return params, columns, err
 }
 
 // described returns the result columns for Describe.
-func (s *Session) described(st *statement.Statement) ([]pgwire.Column, error) {
-	columns, err := s.columns(st)
+func (s *Session) described(ctx context.Context, st *statement.Statement) (columns []pgwire.Column, err error) {
+	if _, err = s.runner.Plan(st); err == nil {
+		columns, err = s.columns(st)
+	}
+	if err != nil && s.runner.IsDescriptionOutdated(ctx) {
+		return nil, pgwire.ErrRepeat
+	}
 	if err == nil && columns != nil && s.runner.Status() == statement.Failed {
 		err = statement.ErrAborted()
 	}
@@ -371,7 +373,7 @@ func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Col
 		}
 		return p.cursor.columns, nil, nil
 	}
-	columns, err := s.described(p.statement)
+	columns, err := s.described(ctx, p.statement)
 	return columns, p.results, err
 }
 

@@ -130,6 +130,7 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 		if p.statement.LastPlan.Definitions() != q.definitions {
 			return errOtherCatalog
 		}
+		g.ReturnsNoRows = p.statement.LastPlan.Fields == nil
 		reply(w.judge(nodeWaits), true, nil)
 		return nil
 	})

@@ -34,7 +34,9 @@ func (r *runner) lend(k byte, a action, after func(*runner)) error {
 		if borrower.statement(k, a) != nil {
 			return nil
 		}
-		after(borrower)
+		if after(borrower); ctx.Err() != nil {
+			return nil
+		}
 		g.SetReply([]byte("done"))
 		if g.LeaveToOrigin(ctx, x, x.Reliance) != nil || x.Reliance.Confirm() != nil {
 			g.SetReply(nil)
@@ -66,7 +68,7 @@ func TestLoanScenarios(t *testing.T) {
 		w.startWithRows()
 		for _, scenario := range []func(home){
 			home.writesTravel, home.lockOfEarlierTerm, home.deposedBorrower, home.lateLoan, home.lateReader,
-			home.tableLockedMeanwhile, home.tableWanted, home.borrowedAdvisoryLock,
+			home.handedOverWhileWaiting, home.tableLockedMeanwhile, home.tableWanted, home.borrowedAdvisoryLock,
 		} {
 			scenario(w.newHome())
 		}
@@ -174,6 +176,19 @@ func (h home) lateReader() {
 		time.Sleep(2 * lateBy)
 		require.False(h.t, h.isFree(2))
 		return nil
+	}))
+}
+
+// A borrower that loses the lead gives the transaction back, which then goes on.
+func (h home) handedOverWhileWaiting() {
+	require.Equal(h.t, committed, h.inBlock(func(r *runner) error {
+		_, err := r.x.Advisory.Lock(r.ctx, r.x, txn.AdvisoryKey{N: 8}, false, replica.WaitForLock, 0)
+		require.NoError(h.t, err)
+		require.ErrorIs(h.t, r.lend(1, write, func(b *runner) {
+			require.NoError(h.t, h.group.Transfer(b.ctx, h.heirID))
+			<-b.ctx.Done()
+		}), txn.ErrNotForwarded)
+		return r.statement(1, write)
 	}))
 }
 

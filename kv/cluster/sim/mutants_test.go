@@ -718,7 +718,7 @@ var protocolMutants = []mutant{
 		{"kv/txn/forward.go", "readTS > f.stamp.first", "readTS == 0"},
 	}},
 	{"a cancellation drops the reply of a forwarded write", [2]string{"kv/cluster/sim", "TestCancelledForwarding"}, []edit{
-		{"kv/txn/forward.go", "f.cancel(streaming, hangUp) })", "hangUp(nil) })"},
+		{"kv/txn/forward.go", "f.cancel(streaming, hangUp, learnTimeout) })", "hangUp(nil) })"},
 		{"kv/txn/forward.go", "case errors.Is(err, wire.ErrUnreachable) ||", "case ctx.Err() != nil || errors.Is(err, wire.ErrUnreachable) ||"},
 	}},
 

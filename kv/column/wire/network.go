@@ -82,6 +82,14 @@ func HangUp(pipe Pipe) {
 	}
 }
 
+// HoldNext says that nobody needs the next message of a handler before the one after it, unless this process ends.
+// A transport may then send both together, which saves waking the caller. It may lose the first if the machine fails.
+func HoldNext(pipe Pipe) {
+	if p, ok := pipe.(interface{ HoldNext() }); ok {
+		p.HoldNext()
+	}
+}
+
 type briefKey struct{}
 
 // Brief returns a context for a stream that is as short as a call. The transport may then give it a

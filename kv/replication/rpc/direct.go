@@ -83,11 +83,13 @@ func (s *directStream) RecvMsg(m any) error {
 }
 
 // closeNow closes a connection without the farewell of TLS, which could wait for a frozen peer.
-func closeNow(c net.Conn) {
+func closeNow(c net.Conn) { _ = beneathTLS(c).Close() }
+
+func beneathTLS(c net.Conn) net.Conn {
 	if t, ok := c.(interface{ NetConn() net.Conn }); ok {
-		c = t.NetConn()
+		return t.NetConn()
 	}
-	_ = c.Close()
+	return c
 }
 
 // directPool holds the direct connections to one node.
@@ -238,7 +240,7 @@ func (s *Server) serveDirect(ctx context.Context, conn net.Conn) {
 		}
 		return
 	}
-	stream := &watchedStream{directStream: direct, hangUp: hangUp}
+	stream := &watchedStream{directStream: direct, conn: conn, hangUp: hangUp}
 	stream.timer = time.AfterFunc(hangUpCheck, stream.watch)
 	defer stream.timer.Stop()
 	calls := wire.WithCallerWatch(ctx, func() { stream.timer.Reset(urgentHangUpCheck) })
@@ -252,6 +254,7 @@ func (s *Server) serveDirect(ctx context.Context, conn net.Conn) {
 // lock. It cancels them when their caller closes the connection.
 type watchedStream struct {
 	*directStream
+	conn    net.Conn
 	hangUp  func()
 	timer   *time.Timer
 	armed   atomic.Bool

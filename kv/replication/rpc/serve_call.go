@@ -78,6 +78,15 @@ type serverPipe struct {
 // HangUp serves wire.HangUp.
 func (p serverPipe) HangUp() { p.hangUp() }
 
+// HoldNext serves wire.HoldNext.
+func (p serverPipe) HoldNext() {
+	if direct, ok := p.stream.(*watchedStream); ok {
+		if socket, ok := beneathTLS(direct.conn).(interface{ HoldNextWrite() }); ok {
+			socket.HoldNextWrite()
+		}
+	}
+}
+
 func (p serverPipe) Send(message []byte) error {
 	if err := sendMessage(p.stream, kindMessage, nil, message); err != nil {
 		return fmt.Errorf("%w: %s", wire.ErrBroken, err.Error())

@@ -178,6 +178,13 @@ type trackedConn struct {
 	secret, processKey string
 }
 
+// HoldNextWrite passes a hint of package rpc on to the socket.
+func (c *trackedConn) HoldNextWrite() {
+	if s, ok := c.Conn.(interface{ HoldNextWrite() }); ok {
+		s.HoldNextWrite()
+	}
+}
+
 // Close implements net.Conn.
 func (c *trackedConn) Close() error {
 	c.keyring.mu.Lock()

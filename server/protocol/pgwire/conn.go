@@ -506,6 +506,9 @@ func (c *conn) ready() {
 // pace writes the replies when the client waits for them, unless a whole further
 // message is buffered: then after that one.
 func (c *conn) pace(typ byte) error {
+	if c.frames.isKeeping { // these replies may be taken back, and Execute follows at once
+		return nil
+	}
 	c.owed = c.owed || typ == 'S' || typ == 'Q' || typ == 'F'
 	if c.owed && c.frames.next() == 0 {
 		c.owed = false

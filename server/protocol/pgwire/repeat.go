@@ -51,7 +51,8 @@ func (f *frames) runFollows() bool {
 			return false
 		}
 		end := 1 + uint64(binary.BigEndian.Uint32(rest[1:]))
-		if end < 5 || end > uint64(len(rest)) || !bytes.HasPrefix(rest[5:end], []byte(names)) {
+		// A larger message might wait for memory, and send the replies first.
+		if end < 5 || end > uint64(min(len(rest), freeMessage)) || !bytes.HasPrefix(rest[5:end], []byte(names)) {
 			return false
 		}
 		rest = rest[end:]

@@ -46,6 +46,8 @@ type direction struct {
 
 	mu     sync.Mutex // held during a Read or Write
 	buffer []byte
+	// isHeld makes the next write wait in the kernel.
+	isHeld bool
 	count  int
 	errno  syscall.Errno
 }
@@ -55,8 +57,12 @@ func (d *direction) init(trap uintptr, name string, poll func(func(uintptr) bool
 }
 
 func (d *direction) call(fd uintptr) (isDone bool) {
+	trap, flags := d.trap, uintptr(0)
+	if d.isHeld {
+		trap, flags = syscall.SYS_SENDTO, syscall.MSG_MORE|syscall.MSG_NOSIGNAL
+	}
 	for {
-		n, _, errno := syscall.RawSyscall(d.trap, fd, uintptr(unsafe.Pointer(&d.buffer[0])), uintptr(len(d.buffer)))
+		n, _, errno := syscall.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(&d.buffer[0])), uintptr(len(d.buffer)), flags, 0, 0)
 		if errno != syscall.EINTR {
 			d.count, d.errno = int(n), errno
 			return errno != syscall.EAGAIN
@@ -68,7 +74,7 @@ func (d *direction) call(fd uintptr) (isDone bool) {
 func (c *conn) transfer(d *direction, b []byte) (int, error) {
 	d.buffer = b[:min(len(b), maxTransfer)]
 	err := d.poll(d.attempt)
-	d.buffer = nil
+	d.buffer, d.isHeld = nil, false
 	switch {
 	case err != nil:
 		return 0, err
@@ -81,6 +87,14 @@ func (c *conn) transfer(d *direction, b []byte) (int, error) {
 
 // Unwrap implements Wrapper.
 func (c *conn) Unwrap() net.Conn { return c.Conn }
+
+// HoldNextWrite lets the next Write leave together with the one after it. The kernel sends it by itself after
+// 200 ms, or when this process ends.
+func (c *conn) HoldNextWrite() {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	c.out.isHeld = true
+}
 
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {

@@ -166,6 +166,7 @@ func (s *Session) take(ctx context.Context, o *schema.Object, n int64) (run, err
 		return values, nil
 	}
 	if values := s.handed.reuse(o, n); values.count > 0 {
+		delete(s.cached, o.ID) // those values are lower
 		return values, nil
 	}
 	if c := s.cached[o.ID]; c != nil {

@@ -20,7 +20,7 @@ func (s *Set) Encode(w *wire.Writer, tbl Table, groups []*route.Group) (err erro
 			continue
 		}
 		var u *indexUpdate
-		if s.bytes >= SiteIndexBytes {
+		if s.bytes >= SiteIndexBytes && s.Refuse == nil { // a borrower's updates would mix with those of its origin
 			u, err = buf.nextIndexUpdate(tbl)
 		}
 		if u != nil {
