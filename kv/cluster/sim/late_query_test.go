@@ -15,7 +15,7 @@ import (
 
 // A forwarded query does not see the rows of a transaction with DDL while it uses the plan from before that
 // DDL. The transaction commits after the coordinator has confirmed its metadata and before the site reads,
-// and the site's copy of the metadata lags.
+// and both nodes' copies of the metadata lag.
 func (c troupe) lateQuery() {
 	// An anchor waits for its metadata, so the site must not be one. The anchor is the lowest group.
 	if c.group.ID() == 1 {
@@ -43,6 +43,7 @@ func (c troupe) lateQuery() {
 			time.Sleep(10 * time.Millisecond)
 			return end(r.x.CommitWith(r.ctx, func(ctx context.Context, with txn.With) error {
 				c.net.stall(c.leader.id, 300*time.Millisecond)
+				c.net.stall(c.follower.id, 300*time.Millisecond)
 				roles := c.heir.up().roles
 				changes := roles.catalog.As(roles.coordinator.Coordinator)
 				defer changes.Halt()

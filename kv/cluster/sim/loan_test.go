@@ -16,7 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// lend has another node run a statement, and call after when that has succeeded.
+// lend has another node run a statement, and call after when that has succeeded. after can make it fail with Outdate.
 func (r *runner) lend(k byte, a action, after func(*runner)) error {
 	w, own := r.node.w, &transaction{n: r.t.n, reads: map[key]read{}, locks: map[key]schema.Timestamp{}}
 	job := txn.Job{Txn: r.x, MayWrite: a != readOne && a != readAll}
@@ -34,7 +34,7 @@ func (r *runner) lend(k byte, a action, after func(*runner)) error {
 		if borrower.statement(k, a) != nil {
 			return nil
 		}
-		if after(borrower); ctx.Err() != nil {
+		if after(borrower); ctx.Err() != nil || x.Outdated() {
 			return nil
 		}
 		g.SetReply([]byte("done"))
@@ -135,12 +135,22 @@ func (h home) lockOfEarlierTerm() {
 
 // The statement of a deposed borrower does not count, and the origin can run it again.
 func (h home) deposedBorrower() {
-	for _, depose := range []func(home){home.deposeLeader, home.deposeManager} {
+	for tries, done := 0, 0; done < 2; tries++ {
+		require.Less(h.t, tries, 20, "the old leader always notices too soon")
 		h = h.newHome()
+		g, heir := []*replica.Group{h.group, h.system}[done], []uint64{h.heirID, h.systemHeir}[done]
 		require.Equal(h.t, committed, h.inBlock(func(r *runner) error {
-			require.ErrorIs(h.t, r.lend(1, write, func(*runner) { depose(h) }), txn.ErrNotForwarded)
+			isArranged := false
+			h.jobHook.Store(new(func() { isArranged = h.tryDepose(g, heir) }))
+			err := r.lend(1, write, func(*runner) {})
+			if h.jobHook.Store(nil); !isArranged {
+				return nil
+			}
+			done++
+			require.ErrorIs(h.t, err, txn.ErrNotForwarded)
 			return r.statement(1, write)
 		}))
+		time.Sleep(time.Duration(tries) * 70 * time.Millisecond) // out of step with Raft's checks
 	}
 }
 
@@ -171,7 +181,7 @@ func (h home) lateReader() {
 	require.Equal(h.t, committed, h.inBlock(func(r *runner) error {
 		r.mustLend(1, lock)
 		h.net.delayNext(forwardMethod)
-		require.ErrorIs(h.t, r.lend(2, readOne, func(b *runner) { b.x.Reliance.Close(); h.deposeManager() }), txn.ErrNotForwarded)
+		require.ErrorIs(h.t, r.lend(2, readOne, func(b *runner) { b.x.Outdate() }), txn.ErrNotForwarded)
 		r.mustLend(2, lock)
 		time.Sleep(2 * lateBy)
 		require.False(h.t, h.isFree(2))
@@ -186,9 +196,11 @@ func (h home) handedOverWhileWaiting() {
 		require.NoError(h.t, err)
 		require.ErrorIs(h.t, r.lend(1, write, func(b *runner) {
 			require.NoError(h.t, h.group.Transfer(b.ctx, h.heirID))
-			<-b.ctx.Done()
+			sleep(b.ctx, time.Second) // the origin does not notice if the balancer hands the group back at once
+			b.x.Outdate()
 		}), txn.ErrNotForwarded)
-		return r.statement(1, write)
+		require.NoError(h.t, r.statement(1, write))
+		return nil
 	}))
 }
 
@@ -218,7 +230,9 @@ func (h home) tableWanted() {
 			return other.rollBack(nil)
 		})
 		time.Sleep(200 * time.Millisecond)
-		r.mustLend(2, write)
+		require.NoError(h.t, r.lend(2, write, func(b *runner) {
+			require.NoError(h.t, b.x.LockTable(b.ctx, b.table.Storage(), tablelock.RowExclusive, true))
+		}))
 		require.Empty(h.t, locked)
 		return nil
 	}))

@@ -412,6 +412,7 @@ func (c troupe) changedCatalog() {
 	}
 	for _, row := range []byte{21, 1} { // the second is a duplicate
 		c = c.newTroupe()
+		c.autocommit(c.follower, insert, 1) // the first after a change takes a timestamp
 		c.refusedAfter(change, c.follower, insert, row)
 	}
 	// The site has not heard of the change either, so it cannot notice it for the coordinator.

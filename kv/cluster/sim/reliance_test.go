@@ -63,10 +63,14 @@ func (w *world) newHome() home {
 
 // depose silences a leader for a moment, during which its heir takes over.
 func (h home) depose(g *replica.Group, heir uint64) {
+	require.True(h.t, h.tryDepose(g, heir), "the old leader has noticed")
+}
+
+func (h home) tryDepose(g *replica.Group, heir uint64) (isUnnoticed bool) {
 	term := g.Serving()
 	h.deposeSilently(g, heir)
-	require.Equal(h.t, term, g.Serving(), "the old leader has noticed")
 	time.AfterFunc(50*time.Millisecond, func() { g.SetSilent(false) })
+	return g.Serving() == term
 }
 
 func (h home) deposeLeader()  { h.depose(h.group, h.heirID) }
