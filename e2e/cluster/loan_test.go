@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // This file tests the statements of open transactions that other nodes run.
@@ -90,6 +91,7 @@ func (x forwarder) describesWhatItRuns() {
 // TestLoansUnderKill kills the manager while transactions of other nodes are at each of their steps. Every connection
 // lasts, and every transaction counts as a whole, exactly if its client has heard so.
 func TestLoansUnderKill(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 3), fastitest.NodeSpec{Roles: "gateway"})...)
 	fastitest.AwaitLeaders(t, c.DSN(), 3)
