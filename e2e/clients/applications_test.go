@@ -21,7 +21,7 @@ func startForApplication(t *testing.T) string {
 	if *record {
 		return fastitest.StartPostgres(t)
 	}
-	return fastitest.Start(t, "--in-memory").DSN()
+	return fastitest.StartSuite(t, "--in-memory").DSN()
 }
 
 // TestApplications runs programs that take an unchanged framework through its installation, its work

@@ -25,7 +25,7 @@ import (
 )
 
 // psql runs a script and returns stdout and stderr as one.
-func psql(t *testing.T, s *fastitest.Server, script string, args ...string) string {
+func psql(t *testing.T, s interface{ DSN() string }, script string, args ...string) string {
 	t.Helper()
 	cmd := fastitest.Command(t, "psql", append([]string{"-X", "-q", "-A", "-t", s.DSN()}, args...)...)
 	cmd.Stdin = strings.NewReader(script)
@@ -90,7 +90,7 @@ func TestPsql(t *testing.T) {
 // a balance is lost.
 func TestPgbench(t *testing.T) {
 	gotest.Slow(t)
-	s := fastitest.Start(t, "--in-memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	for _, args := range []string{"-i -s 1", "-n -c 4 -t 20", "-n -c 4 -t 20 -M prepared -N", "-n -c 2 -t 20 -S"} {
 		out, err := fastitest.Command(t, "/usr/lib/postgresql/15/bin/pgbench", append(strings.Fields(args), s.DSN())...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
@@ -114,7 +114,7 @@ func sortedLines(s string) string {
 // TestPgx uses pgx as programs do: every type in text and binary, prepared
 // statements, a batch, CopyFrom, and an error with its SQLSTATE.
 func TestPgx(t *testing.T) {
-	s := fastitest.Start(t, "--in-memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	ctx := t.Context()
 	c := s.Connect(t)
 	_, err := c.Exec(ctx, `CREATE TABLE v (id int8 PRIMARY KEY, b bool, i2 int2, i4 int4, f4 float4, f8 float8, n numeric(12,3),
@@ -191,7 +191,7 @@ func TestPgx(t *testing.T) {
 // TestLibPQ uses database/sql with lib/pq: CopyIn inside a transaction, and a
 // transaction that is rolled back.
 func TestLibPQ(t *testing.T) {
-	s := fastitest.Start(t, "--in-memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	db, err := sql.Open("postgres", s.DSN())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()

@@ -13,7 +13,7 @@ import (
 // results. With -record it runs them against PostgreSQL instead, to confirm what they expect.
 func TestPythonDrivers(t *testing.T) {
 	gotest.Slow(t)
-	start := func(t *testing.T) string { return fastitest.Start(t, "--in-memory").DSN() }
+	start := func(t *testing.T) string { return fastitest.StartSuite(t, "--in-memory").DSN() }
 	if *record {
 		start = func(t *testing.T) string { return fastitest.StartPostgres(t) }
 	}
