@@ -554,7 +554,7 @@ func (t *Txn) unlockRows(from uint32) {
 	var remote []*route.Group
 	for _, l := range t.locked {
 		if local := l.group.Local(); local != nil {
-			local.Unlock(t.id, from)
+			local.Locks().Unlock(t.id, from)
 		} else {
 			remote = append(remote, l.group)
 		}

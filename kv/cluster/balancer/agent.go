@@ -178,7 +178,7 @@ func (a *Agent) serveReport(context.Context, []byte) ([]byte, error) {
 			Group: g.ID(), Term: info.Term, Voters: raftMembers(&info).Voters, CaughtUp: caughtUp(&info),
 			Bytes: g.Bytes(), Shards: info.Shards, Transactions: info.Prepared + info.Records,
 		}
-		if g.HasFeed() {
+		if g.Feed().HasRecords() {
 			lead.Transactions++ // a slot may still ask for its changes
 		}
 		a.mu.Lock()

@@ -233,7 +233,7 @@ func TestHandOverWithLocks(t *testing.T) {
 	holder := txnid.New(2, 1, 1)
 	retry(t, func(c require.TestingT) { // a busy machine can cause an election
 		g := w.node(w.manager.View().Leader(id)).host.Group(id)
-		_, term, err := g.Lock(t.Context(), &replica.LockRequest{Txn: holder, Strength: replica.Update, Keys: keys.Bytes()}, nil)
+		_, term, err := g.Locks().Lock(t.Context(), &replica.LockRequest{Txn: holder, Strength: replica.Update, Keys: keys.Bytes()}, nil)
 		require.NoError(c, err)
 		l, heir := &leadership{group: g, term: term}, g.Successor(func(uint64) bool { return true })
 		require.NoError(c, handOver(t.Context(), l, heir, false))

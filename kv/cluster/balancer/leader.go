@@ -162,7 +162,7 @@ func (a *Agent) changeMembers(ctx context.Context, l *leadership, desc *cluster.
 // for them, and only a handover that isNeeded goes on without them. If it does nothing, the manager asks again.
 func handOver(ctx context.Context, l *leadership, to uint64, isNeeded bool) error {
 	// This wait delays nobody. It spares a group with long transactions the pause of each attempt.
-	if !isNeeded && !l.group.AwaitLockHolders(ctx, lockWait) {
+	if !isNeeded && !l.group.Locks().AwaitHolders(ctx, lockWait) {
 		return nil
 	}
 	l.group.PrepareTransfer(ctx)
@@ -175,9 +175,9 @@ func handOver(ctx context.Context, l *leadership, to uint64, isNeeded bool) erro
 
 // transfer is the part of handOver during which clients wait.
 func transfer(ctx context.Context, l *leadership, to uint64, isNeeded bool) error {
-	resume := l.group.HoldBackLocks()
+	resume := l.group.Locks().HoldBack()
 	defer resume()
-	isFree := l.group.AwaitLockHolders(ctx, lockWait)
+	isFree := l.group.Locks().AwaitHolders(ctx, lockWait)
 	info := l.group.Info()
 	switch {
 	case info.Term != l.term || !slices.Contains(caughtUp(&info), to) || !slices.Contains(raftMembers(&info).Voters, to):

@@ -190,7 +190,7 @@ func (c *cursor) read(ctx context.Context, g *route.Group, upTo schema.Timestamp
 	var page replica.FeedPage
 	local := g.Local()
 	if local != nil {
-		page, err = local.ReadFeed(ctx, c.Next, upTo, size)
+		page, err = local.Feed().Read(ctx, c.Next, upTo, size)
 	}
 	if local == nil || g.Moved(err) {
 		err = g.Call(ctx, route.Reading(methodRead), func(w *wire.Writer) {
@@ -214,7 +214,7 @@ func serveRead(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire
 	if err := in.Done(); err != nil {
 		return err
 	}
-	page, err := g.ReadFeed(ctx, from, upTo, size)
+	page, err := g.Feed().Read(ctx, from, upTo, size)
 	writePage(out, page)
 	return err
 }

@@ -28,7 +28,7 @@ func (s *Service) Maintain(ctx context.Context) error {
 		}
 		return true
 	})
-	groups := slices.DeleteFunc(s.opts.Host.Groups(), func(g *replica.Group) bool { return !g.HasFeed() })
+	groups := slices.DeleteFunc(s.opts.Host.Groups(), func(g *replica.Group) bool { return !g.Feed().HasRecords() })
 	s.rounds++
 	if len(groups) == 0 {
 		var err error
@@ -43,10 +43,10 @@ func (s *Service) Maintain(ctx context.Context) error {
 	}
 	for _, g := range groups {
 		// After an error, trimming is still safe, and may remove a corrupt block.
-		all, unreadable := g.FeedBytes(0)
-		kept, _ := g.FeedBytes(bound)
+		all, unreadable := g.Feed().Bytes(0)
+		kept, _ := g.Feed().Bytes(bound)
 		if g.Serving() != 0 && (all-kept >= trimBytes || s.rounds%trimRounds == 0 && (all != kept || unreadable != nil)) {
-			err = errors.Join(err, g.TrimFeed(ctx, bound))
+			err = errors.Join(err, g.Feed().Trim(ctx, bound))
 		}
 	}
 	return err

@@ -47,7 +47,7 @@ func (s *Service) LocalUsage(slot Slot) Usage {
 		return u
 	}
 	for _, g := range s.opts.Host.Groups() {
-		size, _ := g.FeedBytes(slot.Position) // the store reports corruption by itself
+		size, _ := g.Feed().Bytes(slot.Position) // the store reports corruption by itself
 		u.Bytes += size
 	}
 	return u

@@ -112,16 +112,16 @@ func (s *server) serve() (remove []func()) {
 func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step, out *wire.Writer) error {
 	switch name {
 	case methodBegin:
-		return g.BeginMove(ctx, &replica.Move{ID: r.id, Phase: r.phase, Shards: r.shards})
+		return g.Mover().Begin(ctx, &replica.Move{ID: r.id, Phase: r.phase, Shards: r.shards})
 	case methodReceive:
-		return g.ReceivePage(ctx, r.id, r.page, r.data)
+		return g.Mover().ReceivePage(ctx, r.id, r.page, r.data)
 	case methodInstall:
-		return g.InstallMove(ctx, r.id, r.at, r.page, r.data)
+		return g.Mover().Install(ctx, r.id, r.at, r.page, r.data)
 	case methodActivate:
-		return g.ActivateMove(ctx, r.id)
+		return g.Mover().Activate(ctx, r.id)
 	case methodEnd:
 		defer s.expire(r.id)
-		return g.EndMove(ctx, r.id, r.keep, r.at)
+		return g.Mover().End(ctx, r.id, r.keep, r.at)
 	case methodCount:
 		return s.countRows(ctx, g, r, out)
 	case methodReadRows:
@@ -131,7 +131,7 @@ func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step
 	case methodMeasureKeys:
 		return s.measureKeys(ctx, g, r, out)
 	case methodCloseSources:
-		commits, err := g.CloseMove(ctx, r.id)
+		commits, err := g.Mover().CloseShards(ctx, r.id)
 		for _, ts := range commits {
 			out.Uint(uint64(ts))
 		}
@@ -167,7 +167,7 @@ func (s *server) startExport(ctx context.Context, g *replica.Group, id schema.Ti
 	if s.export == nil || s.export.id != id {
 		s.dropExport()
 		x := &export{id: id}
-		if x.Export, err = g.Export(ctx, id); err != nil {
+		if x.Export, err = g.Mover().Export(ctx, id); err != nil {
 			return err
 		}
 		s.export, x.idle = x, time.AfterFunc(exportIdle, func() { s.expire(id) })

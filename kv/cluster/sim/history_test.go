@@ -182,7 +182,7 @@ func (w *world) try(ctx context.Context, rng *rand.Rand, t *transaction, id repl
 	}
 	if len(in) == 1 {
 		f, ts = w.decide(ctx, rng, in[0], func(ctx context.Context, g led) (replica.Outcome, error) {
-			ts, err := g.Commit(ctx, replica.CommitRequest{Write: write(in[0])})
+			ts, err := g.Committer().Commit(ctx, replica.CommitRequest{Write: write(in[0])})
 			return replica.Outcome{Committed: true, TS: ts}, err
 		})
 		return f, ts, false
@@ -191,7 +191,7 @@ func (w *world) try(ctx context.Context, rng *rand.Rand, t *transaction, id repl
 	for _, i := range rng.Perm(len(in)) {
 		g := in[i]
 		prepare := func(ctx context.Context, x led) error {
-			return x.Prepare(ctx, replica.PrepareRequest{Write: write(g), Anchor: in[0], Participants: in})
+			return x.Committer().Prepare(ctx, replica.PrepareRequest{Write: write(g), Anchor: in[0], Participants: in})
 		}
 		err := w.at(ctx, g, rng, prepare)
 		w.repeat(rng, g, prepare)
@@ -201,14 +201,14 @@ func (w *world) try(ctx context.Context, rng *rand.Rand, t *transaction, id repl
 		return unknown, 0, true
 	}
 	f, ts = w.decide(ctx, rng, in[0], func(ctx context.Context, g led) (replica.Outcome, error) {
-		return g.Decide(ctx, id, attempt, commit)
+		return g.Committer().Decide(ctx, id, attempt, commit)
 	})
 	if f == unknown || rng.IntN(4) == 0 {
 		return f, ts, true
 	}
 	for _, g := range in {
 		_ = w.at(ctx, g, rng, func(ctx context.Context, g led) error {
-			return g.Resolve(ctx, id, replica.Outcome{Committed: f == committed, TS: ts})
+			return g.Committer().Resolve(ctx, id, replica.Outcome{Committed: f == committed, TS: ts})
 		})
 	}
 	return f, ts, rng.IntN(10) == 0

@@ -226,13 +226,13 @@ var protocolMutants = []mutant{
 		{"kv/replication/replica/twophase.go", "		return l.confirm(ctx)\n", "		return ctx.Err()\n"},
 	}},
 	{"a commit takes its timestamp before its locks", [2]string{}, []edit{
-		{"kv/replication/replica/commit.go", "	a, err := l.admit(ctx, &r.Write)\n", "	early, _, e := g.h.now(ctx, 1)\n	if e != nil {\n		g.leave(leave)\n		return 0, e\n	}\n	a, err := l.admit(ctx, &r.Write)\n"},
+		{"kv/replication/replica/commit.go", "	a, err := l.admit(ctx, &r.Write)\n", "	early, _, e := g.h.now(ctx, 1)\n	if e != nil {\n		cm.leave(leave)\n		return 0, e\n	}\n	a, err := l.admit(ctx, &r.Write)\n"},
 		{"kv/replication/replica/commit.go", "d: &deciding{txn: r.Txn, ", "d: &deciding{txn: r.Txn, ts: early, "},
 		{"kv/replication/replica/commit.go", "		c.d.ts = first + schema.Timestamp(i)\n", "		_, _, _ = i, c, first\n"},
 	}},
 	{"a decision takes its timestamp before readers can see it", [2]string{}, []edit{
 		{"kv/replication/replica/twophase.go", "		l.deciding[d] = struct{}{}\n", ""},
-		{"kv/replication/replica/twophase.go", "	ch := make(chan *result, 1)\n	err = l.propose(ctx, cmdDecide,", "	g.leave(func() { l.deciding[d] = struct{}{} })\n	ch := make(chan *result, 1)\n	err = l.propose(ctx, cmdDecide,"},
+		{"kv/replication/replica/twophase.go", "	ch := make(chan *result, 1)\n	err = l.propose(ctx, cmdDecide,", "	cm.leave(func() { l.deciding[d] = struct{}{} })\n	ch := make(chan *result, 1)\n	err = l.propose(ctx, cmdDecide,"},
 	}},
 	{"readers do not wait for what is being decided", [2]string{}, []edit{
 		{"kv/replication/replica/barrier.go", "		wait = append(wait, d)\n", "		_ = d\n"},
@@ -277,7 +277,7 @@ var protocolMutants = []mutant{
 		{"kv/replication/replica/repack.go", "!ok || s.lastTS != last {", "!ok || s.lastTS != last && false {"},
 	}},
 	{"a snapshot's log begins before its data is installed", [2]string{"kv/replication/replica", "TestCrashBeforeInstall"}, []edit{
-		{"kv/replication/replica/worker.go", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n				g.goOn(t)\n"},
+		{"kv/replication/replica/driver.go", "				d.held = append(d.held, m)\n				d.g.applyq.push(m)\n", "				d.held = append(d.held, m)\n				d.g.applyq.push(m)\n				d.resumeAfterSnapshot(t)\n"},
 	}},
 
 	// The rules of the row store.
@@ -350,8 +350,8 @@ var protocolMutants = []mutant{
 
 	// The rules of the log files.
 	{"a caller takes on the log's sync before it has its timestamp", [2]string{"kv/replication/replica", "TestCallerSyncs"}, []edit{
-		{"kv/replication/replica/commit.go", "claimed := false", "claimed := alone && g.w.syncer.claim()"},
-		{"kv/replication/replica/commit.go", "claimed = alone && g.w.syncer.claim()", ""},
+		{"kv/replication/replica/commit.go", "claimed := false", "claimed := alone && cm.g.driver.w.syncer.claim()"},
+		{"kv/replication/replica/commit.go", "claimed = alone && cm.g.driver.w.syncer.claim()", ""},
 	}},
 	{"raft is answered before the log is synced", [2]string{"kv/replication/replica", "TestCallerSyncs"}, []edit{
 		{"kv/replication/replica/syncer.go", "Sync(a.after)", "Sync(0)"},

@@ -133,7 +133,7 @@ func (q *queue) commit(ctx context.Context, at schema.Timestamp) {
 	}
 	request := replica.CommitRequest{Write: replica.Write{Txn: q.ids.Next(), ReadTS: at, AttemptTS: q.now(ctx), WriteSet: ws.Bytes()}}
 	f, _ := q.w.decide(ctx, q.rng, q.group, func(ctx context.Context, g led) (replica.Outcome, error) {
-		ts, err := g.Commit(ctx, request)
+		ts, err := g.Committer().Commit(ctx, request)
 		return replica.Outcome{Committed: true, TS: ts}, err
 	})
 	if require.NotEqual(q.w.t, unknown, f); f == committed {

@@ -166,12 +166,12 @@ func (c cast) movingReference() {
 	locators, ctx := c.locators(), c.t.Context()
 	replicas, _ := c.members(c.lockedIn)
 	move := &replica.Move{ID: c.now(), Phase: replica.MoveSending, Shards: []schema.ShardID{keys.Shard(locators[0][keys.RowOffset-keys.ShardLen:])}}
-	require.NoError(c.t, replicas[0].BeginMove(ctx, move))
-	export, err := replicas[0].Export(ctx, move.ID)
+	require.NoError(c.t, replicas[0].Mover().Begin(ctx, move))
+	export, err := replicas[0].Mover().Export(ctx, move.ID)
 	require.NoError(c.t, err)
 	_, err = export.CloseShards(ctx)
 	require.NoError(c.t, err)
 	require.NoError(c.t, export.Close())
 	require.False(c.t, c.mayRefer(c.lockLeader, locators))
-	require.NoError(c.t, replicas[0].EndMove(ctx, move.ID, true, 0))
+	require.NoError(c.t, replicas[0].Mover().End(ctx, move.ID, true, 0))
 }

@@ -517,7 +517,7 @@ type remote struct {
 
 func (r *remote) Status(ctx context.Context, txn replica.TxnID, attempt schema.Timestamp) (st replica.Status, ts schema.Timestamp, err error) {
 	err = r.w.at(ctx, r.g, nil, func(ctx context.Context, g led) (err error) {
-		st, ts, err = g.Status(ctx, txn, attempt)
+		st, ts, err = g.Committer().Status(ctx, txn, attempt)
 		return err
 	})
 	return st, ts, err
@@ -525,7 +525,7 @@ func (r *remote) Status(ctx context.Context, txn replica.TxnID, attempt schema.T
 
 func (r *remote) StatusAt(ctx context.Context, txn replica.TxnID, attempt, at schema.Timestamp) (st replica.Status, ts schema.Timestamp, err error) {
 	err = r.w.at(ctx, r.g, nil, func(ctx context.Context, g led) (err error) {
-		st, ts, err = g.StatusAt(ctx, txn, attempt, at)
+		st, ts, err = g.Committer().StatusAt(ctx, txn, attempt, at)
 		return err
 	})
 	return st, ts, err
@@ -533,12 +533,12 @@ func (r *remote) StatusAt(ctx context.Context, txn replica.TxnID, attempt, at sc
 
 func (r *remote) Decide(ctx context.Context, txn replica.TxnID, attempt schema.Timestamp, commit bool) (o replica.Outcome, err error) {
 	err = r.w.at(ctx, r.g, nil, func(ctx context.Context, g led) (err error) {
-		o, err = g.Decide(ctx, txn, attempt, commit)
+		o, err = g.Committer().Decide(ctx, txn, attempt, commit)
 		return err
 	})
 	return o, err
 }
 
 func (r *remote) Resolve(ctx context.Context, txn replica.TxnID, o replica.Outcome) error {
-	return r.w.at(ctx, r.g, nil, func(ctx context.Context, g led) error { return g.Resolve(ctx, txn, o) })
+	return r.w.at(ctx, r.g, nil, func(ctx context.Context, g led) error { return g.Committer().Resolve(ctx, txn, o) })
 }

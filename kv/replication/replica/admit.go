@@ -30,7 +30,7 @@ func (l *leader) admit(ctx context.Context, r *Write) (*admitted, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.releaseBudget, err = l.g.admitBulk(ctx, len(r.WriteSet)); err != nil {
+	if a.releaseBudget, err = l.g.committer.admitBulk(ctx, len(r.WriteSet)); err != nil {
 		l.g.m.mu.Lock()
 		defer l.g.m.mu.Unlock()
 		l.giveBack(a)

@@ -134,7 +134,7 @@ func (g *Group) runApply() {
 		for _, call := range calls {
 			call()
 		}
-		if !g.applyAll(msgs, g.send) {
+		if !g.applyAll(msgs, g.driver.send) {
 			return
 		}
 	}
@@ -144,7 +144,7 @@ func (g *Group) runApply() {
 // until the applier wakes up.
 func (g *Group) applyBrief(maxBytes int) {
 	if msgs := g.applyq.takeBrief(maxBytes); msgs != nil {
-		g.applyAll(msgs, g.in.leave) // raft has time to hear of it: it has handed out all that it has
+		g.applyAll(msgs, g.driver.in.leave) // raft has time to hear of it: it has handed out all that it has
 	}
 }
 
@@ -153,7 +153,7 @@ func (g *Group) applyAll(msgs []*pb.Message, answer func(*pb.Message)) bool {
 	defer g.applyq.release(msgs)
 	for _, m := range msgs {
 		if m.Snapshot != nil {
-			if err := g.install(m); err != nil {
+			if err := g.driver.install(m); err != nil {
 				g.fatal(err)
 				return false
 			}
@@ -180,7 +180,7 @@ func (g *Group) apply(e *pb.Entry) error {
 		return g.applyMembers(e)
 	}
 	if len(e.Data) > 0 {
-		return g.m.apply(index, term, e.Data, g.applied)
+		return g.m.apply(index, term, e.Data, g.committer.applied)
 	}
 	// The empty entry of a new leader: what earlier terms left is applied now, and
 	// the leader can serve once it knows the locks of what is prepared.
@@ -216,8 +216,8 @@ func (g *Group) applyMembers(e *pb.Entry) error {
 		}
 	}
 	done := make(chan *pb.ConfState, 1)
-	g.post(func(in *letters) {
-		in.calls = append(in.calls, func() { done <- g.raft.ApplyConfChange(cc) })
+	g.driver.post(func(in *letters) {
+		in.calls = append(in.calls, func() { done <- g.driver.raft.ApplyConfChange(cc) })
 	})
 	select {
 	case members := <-done:
@@ -226,7 +226,7 @@ func (g *Group) applyMembers(e *pb.Entry) error {
 		if b := cc.AsV2().Context; len(b) == 8 {
 			r.number = binary.LittleEndian.Uint64(b)
 		}
-		return g.m.setMembers(e.GetIndex(), e.GetTerm(), members, func() { g.applied(r) })
+		return g.m.setMembers(e.GetIndex(), e.GetTerm(), members, func() { g.committer.applied(r) })
 	case <-g.ctx.Done():
 		return errors.New("closed")
 	}

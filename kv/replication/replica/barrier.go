@@ -212,9 +212,9 @@ func (l *leader) confirm(ctx context.Context) error {
 	}
 	id := g.h.proposals.Add(1)
 	ch := make(chan struct{})
-	g.reads.Store(id, ch)
-	defer g.reads.Delete(id)
-	g.post(func(in *letters) { in.reads = append(in.reads, id) })
+	g.driver.reads.Store(id, ch)
+	defer g.driver.reads.Delete(id)
+	g.driver.post(func(in *letters) { in.reads = append(in.reads, id) })
 	if err := l.waitFor(ctx, ch); err != nil {
 		return err
 	}
@@ -240,9 +240,9 @@ func (l *leader) refuse(ctx context.Context, err error) error {
 }
 
 // confirmed hears raft's answer to confirm.
-func (g *Group) confirmed(r raft.ReadState) {
+func (d *driver) confirmed(r raft.ReadState) {
 	if len(r.RequestCtx) == 8 {
-		if ch, ok := g.reads.LoadAndDelete(binary.LittleEndian.Uint64(r.RequestCtx)); ok {
+		if ch, ok := d.reads.LoadAndDelete(binary.LittleEndian.Uint64(r.RequestCtx)); ok {
 			close(ch.(chan struct{}))
 		}
 	}

@@ -43,7 +43,7 @@ func BenchmarkCommit(b *testing.B) {
 						var w mvcc.WriteSet
 						w.Begin(sh(1, 0), 1)
 						w.Add(mvcc.Insert, mvcc.Absent, binary.BigEndian.AppendUint64(nil, uint64(i)), value)
-						if _, err := n.g(int(i%8)+1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), ReadTS: 1, WriteSet: w.Bytes()}}); err != nil {
+						if _, err := n.g(int(i%8)+1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), ReadTS: 1, WriteSet: w.Bytes()}}); err != nil {
 							b.Error(err)
 							return
 						}
@@ -115,12 +115,12 @@ func benchmarkLoad(b *testing.B, rows int) {
 					return err
 				}
 			}
-			return n.g(g+1).Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, Staged: uint32(len(chunks[g]))}, Anchor: 1, Participants: parts})
+			return n.g(g+1).Committer().Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, Staged: uint32(len(chunks[g]))}, Anchor: 1, Participants: parts})
 		})
-		o, err := n.g(1).Decide(ctx, txn, 0, true)
+		o, err := n.g(1).Committer().Decide(ctx, txn, 0, true)
 		require.NoError(b, err)
 		staged := b.Elapsed()
-		each(func(g int) error { return n.g(g+1).Resolve(ctx, txn, o) })
+		each(func(g int) error { return n.g(g+1).Committer().Resolve(ctx, txn, o) })
 		end := b.Elapsed()
 		b.ReportMetric(float64(rows)/(staged-start).Seconds(), "staged-rows/s")
 		b.ReportMetric(float64(rows)/(end-staged).Seconds(), "resolved-rows/s")

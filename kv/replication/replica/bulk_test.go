@@ -89,7 +89,7 @@ func TestCollectAfterBulkDelete(t *testing.T) {
 		ts := n.mustCommit(1, inserts...)
 		require.NoError(t, n.g(1).Stage(t.Context(), txn, uint32(chunk), set(sh(1, 0), ts, deletes...)))
 	}
-	_, err := n.g(1).Commit(t.Context(), CommitRequest{Write: Write{Txn: txn, Staged: chunks}})
+	_, err := n.g(1).Committer().Commit(t.Context(), CommitRequest{Write: Write{Txn: txn, Staged: chunks}})
 	require.NoError(t, err)
 	_, err = n.g(1).Collect(t.Context(), Horizons{All: n.oracle.now()})
 	require.NoError(t, err)

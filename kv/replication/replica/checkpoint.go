@@ -56,20 +56,20 @@ func (m *machine) applyCheckpoint(body []byte) error {
 
 // reportAppendOnly makes the answer to a heartbeat say whether this replica has append-only shards. Raft does
 // not use RejectHint in such a message, so earlier releases ignore it.
-func (g *Group) reportAppendOnly(m *Message) {
-	if m.GetType() == pb.MsgHeartbeatResp && g.m.rows.NeedsRebuild() {
+func (d *driver) reportAppendOnly(m *Message) {
+	if m.GetType() == pb.MsgHeartbeatResp && d.g.m.rows.NeedsRebuild() {
 		m.RejectHint = new(uint64(1))
 	}
 }
 
 // noteAppendOnly receives what reportAppendOnly has sent. The worker calls it.
-func (g *Group) noteAppendOnly(m *Message) {
+func (d *driver) noteAppendOnly(m *Message) {
 	switch {
 	case m.GetType() != pb.MsgHeartbeatResp:
 	case m.GetRejectHint() != 0:
-		g.appendOnly[m.GetFrom()] = true
+		d.appendOnly[m.GetFrom()] = true
 	default:
-		delete(g.appendOnly, m.GetFrom())
+		delete(d.appendOnly, m.GetFrom())
 	}
 }
 

@@ -28,7 +28,7 @@ func (h *Host) runClock() {
 		h.measureLogRoom()
 		h.opts.Data.Cache().Rebalance()
 		for _, g := range h.list() {
-			g.tick(count%heartbeatTicks == 0)
+			g.driver.tick(count%heartbeatTicks == 0)
 		}
 		folder.tick()
 		if err := f.check(); err != nil {
@@ -41,14 +41,14 @@ func (h *Host) runClock() {
 // tick advances the group's Raft by one tick. A leader with followers saves its ticks up until the host's
 // next heartbeat. All leaders of a node then send their heartbeats at once, and those to one node travel
 // together. Otherwise each leader would keep the rhythm that began with its election.
-func (g *Group) tick(isHeartbeat bool) {
-	g.savedTicks++
-	if !isHeartbeat && g.Serving() != 0 && g.followed.Load() {
+func (d *driver) tick(isHeartbeat bool) {
+	d.savedTicks++
+	if !isHeartbeat && d.g.Serving() != 0 && d.g.followed.Load() {
 		return
 	}
-	ticks := g.savedTicks
-	g.savedTicks = 0
-	g.post(func(in *letters) { in.ticks += ticks })
+	ticks := d.savedTicks
+	d.savedTicks = 0
+	d.post(func(in *letters) { in.ticks += ticks })
 }
 
 // flushes watches the flushes of the data store and asks for more.

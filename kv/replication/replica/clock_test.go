@@ -9,11 +9,12 @@ import (
 // A leader with followers gets its ticks only at the host's heartbeats, and loses none when it is deposed.
 func TestLeadersTickTogether(t *testing.T) {
 	g := &Group{}
-	g.in.queued = true // so that it needs no worker
+	g.driver.init(g)
+	g.driver.in.queued = true // so that it needs no worker
 	g.followed.Store(true)
 	after := func(isHeartbeat bool) int {
-		g.tick(isHeartbeat)
-		return g.in.ticks
+		g.driver.tick(isHeartbeat)
+		return g.driver.in.ticks
 	}
 	require.Equal(t, 1, after(false), "a follower")
 	g.serving.Store(1)

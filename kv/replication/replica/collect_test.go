@@ -175,7 +175,7 @@ func TestNewEntries(t *testing.T) {
 		var w mvcc.WriteSet
 		w.Begin(sh(1, 0), n.oracle.now())
 		w.AddEntry(kind, mvcc.None, []byte("k\x00"), []byte("v"))
-		_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: w.Bytes()}})
+		_, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: w.Bytes()}})
 		require.NoError(t, err)
 		removed, err := n.g(1).Collect(ctx, Horizons{All: n.oracle.now()})
 		require.NoError(t, err)
@@ -218,7 +218,7 @@ func TestRepackPrepared(t *testing.T) {
 	txn := n.ids.Next()
 	require.NoError(t, n.prepare(txn, 1, []int{1}, 1, insert("j", "1")))
 	require.False(t, repack())
-	_, err := n.g(1).Decide(t.Context(), txn, 0, false)
+	_, err := n.g(1).Committer().Decide(t.Context(), txn, 0, false)
 	require.NoError(t, err)
 	require.True(t, repack())
 }
@@ -239,14 +239,14 @@ func testRepackDeciding(t *testing.T) {
 		require.NoError(t, err)
 		return ok
 	}
-	g.committing <- struct{}{} // as if the disk stood still
+	g.committer.committing <- struct{}{} // as if the disk stood still
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	_, err := g.Commit(ctx, CommitRequest{Write: n.write(n.ids.Next(), blind("a", "1"))})
+	_, err := g.Committer().Commit(ctx, CommitRequest{Write: n.write(n.ids.Next(), blind("a", "1"))})
 	require.ErrorIs(t, err, ErrUnknown)
 	require.False(t, repack(0, last))
 	require.True(t, repack(1, 0))
-	<-g.committing
+	<-g.committer.committing
 	eventually(t, "the commit arrives", func() bool {
 		s, _ := g.Shard(sh(1, 0))
 		return s.LastTS > last && repack(0, s.LastTS)

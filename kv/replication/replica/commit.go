@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -21,6 +23,32 @@ const (
 	// versions go into the store in the order of all their keys, which spares most of the search for each.
 	gatherSet = 32 << 10
 )
+
+// Committer commits the transactions of a group, in one phase (this file) or in two (twophase.go), and finishes
+// those that their coordinators have abandoned (sweep.go). It also bounds the proposals in flight (propose.go).
+// It outlives the terms; what it knows of a transaction in one term is in the type leader.
+type Committer struct {
+	g *Group
+	// budget bounds the proposals in flight, in bytes, and bulkBudget the large ones among them.
+	budget, bulkBudget *semaphore.Weighted
+
+	wakeup     chan struct{} // of capacity 1
+	committing chan struct{} // holds a token while somebody turns commits into entries
+
+	// The group's mutex guards the remaining fields.
+	waiting  []*commitRequest // each of a caller that waits
+	inflight int              // commit entries not applied yet
+	delay    commitDelay
+}
+
+// Committer returns the part of the group that commits transactions.
+func (g *Group) Committer() *Committer { return &g.committer }
+
+func (cm *Committer) init(g *Group) {
+	cm.g = g
+	cm.budget, cm.bulkBudget = semaphore.NewWeighted(budgetBytes), semaphore.NewWeighted(bulkBudgetBytes)
+	cm.wakeup, cm.committing = make(chan struct{}, 1), make(chan struct{}, 1)
+}
 
 // commitRequest is a transaction that waits for the group's committer.
 type commitRequest struct {
@@ -48,7 +76,8 @@ type commitRequest struct {
 // It takes the steps of docs/commit-protocol.md: lock, validate, become visible as
 // deciding, and only then a timestamp and an entry of the log. The last two are the
 // committer's, for all transactions that wait.
-func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, error) {
+func (cm *Committer) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, error) {
+	g := cm.g
 	if len(r.WriteSet) > MaxInline || len(r.References) > MaxReferences {
 		return 0, ErrTooLarge
 	}
@@ -56,19 +85,21 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	if err != nil {
 		return 0, err
 	}
+	// A repeated request waits for the first one, and then finds its outcome.
 	leave, err := l.enter(ctx, r.Txn)
 	if err != nil {
 		return 0, err
 	}
-	o, err, known := g.fate(r.Txn, r.AttemptTS, false)
+	o, err, known := cm.fate(r.Txn, r.AttemptTS, false)
 	if known {
-		g.leave(leave)
+		cm.leave(leave)
 		return o.TS, err
 	}
 	g.h.preloadReferences(r.References)
 	a, err := l.admit(ctx, &r.Write)
 	if err != nil {
-		g.leave(leave)
+		cm.leave(leave)
+		// A deposed leader must not refuse: an earlier attempt may have succeeded at its successor.
 		return 0, l.refuse(ctx, err)
 	}
 	defer a.releaseBudget()
@@ -81,17 +112,20 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		defer func() { g.noteSmallCommit(c.began.Add(time.Duration(c.held.Load()))) }()
 	}
 	g.m.mu.Lock()
+	// The term may have ended during the wait for the locks, and they are lost with it.
 	if !l.alive() {
 		leave()
 		g.m.mu.Unlock()
 		return 0, g.h.closedOr(ErrNotLeader)
 	}
+	// Readers must be able to find the transaction before it has a timestamp. Otherwise one with a
+	// later timestamp could pass the barrier and miss the commit.
 	l.deciding[c.d] = struct{}{}
-	g.commits = append(g.commits, c)
-	due, alone := g.commitsDue(), g.sole.Load() && len(l.deciding) == 1 && r.isSmall()
+	cm.waiting = append(cm.waiting, c)
+	due, alone := cm.commitsDue(), g.sole.Load() && len(l.deciding) == 1 && r.isSmall()
 	g.m.mu.Unlock()
 	if due {
-		g.driveCommits(ctx, alone)
+		cm.driveCommits(ctx, alone)
 	}
 	if len(c.done) > 0 { // a known outcome counts, even if ctx has ended during the sync
 		res := <-c.done
@@ -100,13 +134,15 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	select {
 	case res := <-c.done:
 		return res.ts, res.err
+		// The request stays queued or in the log, so it may still commit.
 	case <-ctx.Done():
 		return 0, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
 	}
 }
 
 // fate asks the replicated state for a record of a transaction.
-func (g *Group) fate(txn TxnID, attempt schema.Timestamp, two bool) (Outcome, error, bool) {
+func (cm *Committer) fate(txn TxnID, attempt schema.Timestamp, two bool) (Outcome, error, bool) {
+	g := cm.g
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	floor := g.m.floorOne
@@ -116,45 +152,48 @@ func (g *Group) fate(txn TxnID, attempt schema.Timestamp, two bool) (Outcome, er
 	return g.m.fate(txn, attempt, floor)
 }
 
-func (g *Group) leave(leave func()) {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+// leave calls a function that ends a request, under the group's mutex.
+func (cm *Committer) leave(leave func()) {
+	cm.g.m.mu.Lock()
+	defer cm.g.m.mu.Unlock()
 	leave()
 }
 
 // commitsDue reports whether commits wait that may have an entry now; mu is held. Many small ones wait for the
 // entry before them. They would wait for its sync anyway, and one entry for all costs less than one for each.
-func (g *Group) commitsDue() bool {
-	n := len(g.commits)
-	if n == 0 || g.inflight == commitEntries {
+func (cm *Committer) commitsDue() bool {
+	n := len(cm.waiting)
+	if n == 0 || cm.inflight == commitEntries {
 		return false
 	}
-	last := g.commits[n-1]
-	if g.delay.holds(n) && len(last.w.WriteSet) <= gatherSet && last.w.Staged == 0 {
+	last := cm.waiting[n-1]
+	if cm.delay.holds(n) && len(last.w.WriteSet) <= gatherSet && last.w.Staged == 0 {
 		return false
 	}
 	gather := len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= gatherSet
-	return g.inflight == 0 || !gather || n >= commitsPerEntry || n*len(last.w.WriteSet) >= MaxInline
+	return cm.inflight == 0 || !gather || n >= commitsPerEntry || n*len(last.w.WriteSet) >= MaxInline
 }
 
 // landed frees a place in flight; mu is held.
-func (g *Group) landed() {
-	switch g.inflight--; {
-	case g.inflight > 0:
+func (cm *Committer) landed() {
+	g := cm.g
+	switch cm.inflight--; {
+	// A delay begins only when the last entry has landed.
+	case cm.inflight > 0:
 	case g.sole.Load():
 		lockWaits := g.h.rowWaits.begun.Load() + g.h.advisoryWaits.begun.Load()
-		g.delay.beginBehindBacklog(len(g.commits), g.h.opts.Admission, lockWaits, g.wakeCommitter)
+		cm.delay.beginBehindBacklog(len(cm.waiting), g.h.opts.Admission, lockWaits, cm.wake)
 	default:
-		g.delay.begin(len(g.commits), g.wakeCommitter)
+		cm.delay.begin(len(cm.waiting), cm.wake)
 	}
-	if g.commitsDue() {
-		g.wakeCommitter()
+	if cm.commitsDue() {
+		cm.wake()
 	}
 }
 
-func (g *Group) wakeCommitter() {
+func (cm *Committer) wake() {
 	select {
-	case g.commitWake <- struct{}{}:
+	case cm.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -164,112 +203,121 @@ func (g *Group) wakeCommitter() {
 //
 // On a sole voter, the caller of a small commit that is alone also syncs the log and applies the entry, so that no
 // other goroutine has to wake up. It cannot be cancelled during that one sync.
-func (g *Group) driveCommits(ctx context.Context, alone bool) {
-	if !g.budget.TryAcquire(cost(MaxInline)) {
-		g.wakeCommitter()
+func (cm *Committer) driveCommits(ctx context.Context, alone bool) {
+	// This only looks for room. The caller should not wait for it on behalf of the others.
+	if !cm.budget.TryAcquire(cost(MaxInline)) {
+		cm.wake()
 		return
 	}
-	g.budget.Release(cost(MaxInline))
+	cm.budget.Release(cost(MaxInline))
 	select {
-	case g.committing <- struct{}{}:
+	case cm.committing <- struct{}{}:
 	default:
-		g.wakeCommitter()
+		cm.wake()
 		return
 	}
 	claimed := false
 	defer func() {
-		<-g.committing // later commits need not wait for the sync
+		<-cm.committing // later commits need not wait for the sync
 		if claimed {
-			g.w.syncer.serveAsCaller()
+			cm.g.driver.w.syncer.serveAsCaller()
 		}
 	}()
-	if p := g.nextCommitEntry(ctx); p != nil {
-		claimed = alone && g.w.syncer.claim()
-		g.driveProposal(p)
+	if p := cm.nextCommitEntry(ctx); p != nil {
+		// The claim comes after the timestamps, because the oracle may need the syncer.
+		claimed = alone && cm.g.driver.w.syncer.claim()
+		cm.driveProposal(p)
 	}
 }
 
-// runCommitter is the goroutine that turns waiting commits into entries.
-func (g *Group) runCommitter() {
+// run is the goroutine that turns waiting commits into entries.
+func (cm *Committer) run() {
 	for {
 		select {
-		case <-g.commitWake:
-		case <-g.ctx.Done():
+		case <-cm.wakeup:
+		case <-cm.g.ctx.Done():
 			return
 		}
-		g.committing <- struct{}{}
-		if p := g.nextCommitEntry(g.ctx); p != nil {
-			g.driveProposal(p)
+		cm.committing <- struct{}{}
+		if p := cm.nextCommitEntry(cm.g.ctx); p != nil {
+			cm.driveProposal(p)
 		}
-		<-g.committing
+		<-cm.committing
 	}
 }
 
 // nextCommitEntry returns a proposal with the commits that are due, or nil. The caller holds
-// g.committing until it has driven the proposal, so that entries have their timestamps in order.
+// cm.committing until it has driven the proposal, so that entries have their timestamps in order.
 // When ctx ends first, the commits wait again.
-func (g *Group) nextCommitEntry(ctx context.Context) *proposal {
-	batch := g.takeCommits()
+func (cm *Committer) nextCommitEntry(ctx context.Context) *proposal {
+	batch := cm.takeCommits()
 	if len(batch) == 0 {
 		return nil
 	}
-	p := g.commitBatch(ctx, batch)
+	p := cm.commitBatch(ctx, batch)
+	// No entry will land, so its place in flight is freed here.
 	if p == nil {
-		g.m.mu.Lock()
-		defer g.m.mu.Unlock()
-		g.landed()
+		cm.g.m.mu.Lock()
+		defer cm.g.m.mu.Unlock()
+		cm.landed()
 	}
 	return p
 }
 
 // takeCommits returns the commits that are due and fit into one entry, which has a place in flight then. One with
 // staged chunks, which takes long to apply, gets an entry of its own.
-func (g *Group) takeCommits() (batch []*commitRequest) {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	if !g.commitsDue() {
+func (cm *Committer) takeCommits() (batch []*commitRequest) {
+	cm.g.m.mu.Lock()
+	defer cm.g.m.mu.Unlock()
+	if !cm.commitsDue() {
 		return nil
 	}
 	n, size, positions := 0, 0, 0
-	for n < len(g.commits) && n < commitsPerEntry {
-		c := g.commits[n]
+	for n < len(cm.waiting) && n < commitsPerEntry {
+		c := cm.waiting[n]
 		size += commitItemSize + binary.MaxVarintLen32 + len(c.w.WriteSet)
-		if positions += c.a.positions; n > 0 && (size > MaxInline || positions > mvcc.MaxChanges || c.w.Staged > 0 || c.l != g.commits[0].l) {
+		// The first commit is always taken. An entry belongs to one term (I4).
+		if positions += c.a.positions; n > 0 && (size > MaxInline || positions > mvcc.MaxChanges || c.w.Staged > 0 || c.l != cm.waiting[0].l) {
 			break
 		}
 		if n++; c.w.Staged > 0 {
 			break
 		}
 	}
-	batch = append([]*commitRequest(nil), g.commits[:n]...)
+	batch = append([]*commitRequest(nil), cm.waiting[:n]...)
 	for _, c := range batch {
-		c.d.queued, c.d.above = false, schema.Timestamp(g.h.commits.stamped.Load())
-		c.held.Store(int64(g.delay.heldBehindBacklog(c.began)))
+		// The oracle is asked next. From now on only readers up to c.d.above may pass without waiting.
+		c.d.queued, c.d.above = false, schema.Timestamp(cm.g.h.commits.stamped.Load())
+		c.held.Store(int64(cm.delay.heldBehindBacklog(c.began)))
 	}
-	rest := copy(g.commits, g.commits[n:])
-	clear(g.commits[rest:])
-	g.commits = g.commits[:rest]
-	g.delay.noteEntry(n)
-	if g.inflight++; g.commitsDue() {
-		g.wakeCommitter()
+	rest := copy(cm.waiting, cm.waiting[n:])
+	clear(cm.waiting[rest:])
+	cm.waiting = cm.waiting[:rest]
+	cm.delay.noteEntry(n)
+	// What did not fit may have an entry of its own at once.
+	if cm.inflight++; cm.commitsDue() {
+		cm.wake()
 	}
 	return batch
 }
 
 // commitBatch takes timestamps for a batch and returns its proposal, or nil if there is nothing to
 // propose. Applying the proposal frees the place in flight.
-func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *proposal {
+func (cm *Committer) commitBatch(ctx context.Context, batch []*commitRequest) *proposal {
+	g := cm.g
 	l, count := batch[0].l, len(batch)
 	for _, c := range batch {
+		// Beside its own timestamp, a commit reserves those that number its change records.
 		count += c.a.positions
 	}
 	first, rev, err := g.h.now(ctx, count)
 	switch {
 	case err == nil:
+		// The batch has its timestamps, so one caller must no longer cancel it for all.
 		ctx = g.h.ctx
 	case ctx.Err() != nil && g.h.ctx.Err() == nil: // the caller gives up, the others do not
 		g.m.mu.Lock()
-		g.commits = append(batch, g.commits...)
+		cm.waiting = append(batch, cm.waiting...)
 		g.m.mu.Unlock()
 		return nil
 	default:
@@ -281,9 +329,11 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *propos
 		first += schema.Timestamp(c.a.positions)
 		c.d.ts = first + schema.Timestamp(i)
 	}
+	// Readers below these timestamps can stop waiting.
 	l.notify()
 	g.m.mu.Unlock()
 	raise(&g.h.commits.stamped, first+schema.Timestamp(len(batch)-1))
+	// These checks must hold at the commit timestamp, so they cannot come earlier.
 	batch = l.checkReferences(ctx, l.checkGuard(ctx, rev, batch))
 	if len(batch) == 0 {
 		return nil
@@ -299,7 +349,7 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *propos
 		}
 		return b
 	}, func(r *result) {
-		g.landed()
+		cm.landed()
 		l.finishCommits(batch, func(i int) commitResult {
 			if r.err != nil {
 				return commitResult{err: r.err}
@@ -312,6 +362,15 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *propos
 		return nil
 	}
 	return p
+}
+
+// refuseWaiting ends the commits that are not in the log yet; mu is held.
+func (cm *Committer) refuseWaiting(refusal error) {
+	waiting := cm.waiting
+	cm.waiting = nil
+	for _, c := range waiting { // one by one, because they may be of different terms
+		c.l.finishCommits([]*commitRequest{c}, func(int) commitResult { return commitResult{err: refusal} })
+	}
 }
 
 // checkGuard ends the commits that the Guard refuses and returns the others.

@@ -27,10 +27,10 @@ func TestCommitOnePhase(t *testing.T) {
 	n.openShards(0, 1)
 	before := n.oracle.now()
 	r := CommitRequest{Write: n.write(n.ids.Next(), insert("a", "1"), insert("b", "1"))}
-	c, err := n.g(1).Commit(ctx, r)
+	c, err := n.g(1).Committer().Commit(ctx, r)
 	require.NoError(t, err)
 	require.Greater(t, c, before)
-	again, err := n.g(1).Commit(ctx, r)
+	again, err := n.g(1).Committer().Commit(ctx, r)
 	require.NoError(t, err)
 	require.Equal(t, c, again)
 	require.Equal(t, "", n.get(1, before, "a"))
@@ -46,7 +46,7 @@ func TestCommitOnePhase(t *testing.T) {
 	n = openNode(t, fs, nodeOptions{groups: 1, epoch: 2, oracle: n.oracle})
 	defer n.close()
 	require.Equal(t, "2", n.get(1, n.oracle.now(), "a"))
-	again, err = n.g(1).Commit(ctx, r)
+	again, err = n.g(1).Committer().Commit(ctx, r)
 	require.NoError(t, err)
 	require.Equal(t, c, again)
 	after, _ := n.g(1).Shard(sh(1, 0))
@@ -82,13 +82,13 @@ func TestCommitRefused(t *testing.T) {
 		}
 		require.Equal(t, "", n.get(1, n.oracle.now(), "z"), c.name)
 	}
-	_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(2, 0), old, blind("a", "1"))}})
+	_, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(2, 0), old, blind("a", "1"))}})
 	require.ErrorIs(t, err, ErrShardNotOpen)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: make([]byte, MaxInline+1)}})
+	_, err = n.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: make([]byte, MaxInline+1)}})
 	require.ErrorIs(t, err, ErrTooLarge)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: []byte{9, 9}}})
+	_, err = n.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: []byte{9, 9}}})
 	require.ErrorIs(t, err, mvcc.ErrCorrupt)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), Staged: 3}})
+	_, err = n.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), Staged: 3}})
 	require.ErrorIs(t, err, ErrTxnUnknown)
 	require.Zero(t, n.g(1).leader.locks.Held())
 	n.mustCommit(1, insert("z", "1"), update("a", "3"))
@@ -175,21 +175,21 @@ func TestCommitStaged(t *testing.T) {
 	}
 	w := n.write(txn, insert("own", "1"), write{mvcc.Replace, mvcc.None, "k1", "2"})
 	w.Staged = 2
-	_, err := n.g(1).Commit(ctx, CommitRequest{Write: w})
+	_, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: w})
 	require.ErrorIs(t, err, ErrTxnUnknown)
 	w.Staged = 3
-	c, err := n.g(1).Commit(ctx, CommitRequest{Write: w})
+	c, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: w})
 	require.NoError(t, err)
 	require.Equal(t, []string{"1", "2", "1", "2", "1"}, []string{n.get(1, c, "k0"), n.get(1, c, "k1"), n.get(1, c, "k2"), n.get(1, c, "all"), n.get(1, c, "own")})
 	require.Empty(t, n.g(1).m.staged)
 
 	txn = n.ids.Next()
 	require.NoError(t, n.g(1).Stage(ctx, txn, 0, set(sh(1, 0), 1, blind("x", "1"))))
-	require.NoError(t, n.g(1).Resolve(ctx, txn, Outcome{}))
+	require.NoError(t, n.g(1).Committer().Resolve(ctx, txn, Outcome{}))
 	require.Empty(t, n.g(1).m.staged)
 	w = n.write(txn)
 	w.Staged = 1
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write: w})
+	_, err = n.g(1).Committer().Commit(ctx, CommitRequest{Write: w})
 	require.ErrorIs(t, err, ErrTxnUnknown)
 }
 
@@ -251,7 +251,7 @@ func testCommitCancelled(t *testing.T) {
 	defer cancel()
 	first := make(chan error, 1)
 	go func() {
-		_, err := n.g(1).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "1"))}})
+		_, err := n.g(1).Committer().Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "1"))}})
 		first <- err
 	}()
 	eventually(t, "the first has the lock", func() bool {
@@ -259,7 +259,7 @@ func testCommitCancelled(t *testing.T) {
 		defer n.g(1).m.mu.Unlock()
 		return n.g(1).leader.locks.Held() == 1
 	})
-	_, err := n.g(1).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "2"))}})
+	_, err := n.g(1).Committer().Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "2"))}})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.NotErrorIs(t, err, ErrUnknown)
 	err = <-first
@@ -284,7 +284,7 @@ func testCommitLeft(t *testing.T) {
 	commit := func(ctx context.Context, key string) chan error {
 		done := make(chan error, 1)
 		go func() {
-			_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert(key, "1"))}})
+			_, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert(key, "1"))}})
 			done <- err
 		}()
 		return done
@@ -317,27 +317,27 @@ func TestCommitStalled(t *testing.T) {
 		loads.Go(func() { _ = n.g(1).Stage(ctx, txn, uint32(i), ws) })
 	}
 	eventually(t, "no more may wait", func() bool {
-		if !n.g(1).bulkBudget.TryAcquire(MaxInline) {
+		if !n.g(1).committer.bulkBudget.TryAcquire(MaxInline) {
 			return true
 		}
-		n.g(1).bulkBudget.Release(MaxInline)
+		n.g(1).committer.bulkBudget.Release(MaxInline)
 		return false
 	})
 	// The loads leave the rest of the budget to small commits. Here it is taken too.
 	const rest = budgetBytes - bulkBudgetBytes
-	require.True(t, n.g(1).budget.TryAcquire(rest))
-	defer n.g(1).budget.Release(rest)
+	require.True(t, n.g(1).committer.budget.TryAcquire(rest))
+	defer n.g(1).committer.budget.Release(rest)
 	loads.Go(func() { // a waiter keeps later requests from taking the last bytes
-		if n.g(1).budget.Acquire(ctx, budgetBytes) == nil {
-			n.g(1).budget.Release(budgetBytes)
+		if n.g(1).committer.budget.Acquire(ctx, budgetBytes) == nil {
+			n.g(1).committer.budget.Release(budgetBytes)
 		}
 	})
-	eventually(t, "the budget is used up", func() bool { return !n.g(1).budget.TryAcquire(0) })
+	eventually(t, "the budget is used up", func() bool { return !n.g(1).committer.budget.TryAcquire(0) })
 	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() {
-		_, err := n.g(1).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
+		_, err := n.g(1).Committer().Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
 		done <- err
 	}()
 	select {
@@ -363,11 +363,11 @@ func TestSchemaCheck(t *testing.T) {
 		tables := []TableVersion{{1, v}}
 		w := n.write(n.ids.Next(), insert("a", "1"))
 		w.Tables = tables
-		_, err := n.g(1).Commit(ctx, CommitRequest{Write: w})
+		_, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: w})
 		w = n.write(n.ids.Next(), insert("b", "1"))
 		w.Tables = tables
-		require.NoError(t, n.g(1).Prepare(ctx, PrepareRequest{Write: w, Anchor: 1, Participants: []schema.GroupID{1, 2}}))
-		_, err2 := n.g(1).Decide(ctx, w.Txn, 0, true)
+		require.NoError(t, n.g(1).Committer().Prepare(ctx, PrepareRequest{Write: w, Anchor: 1, Participants: []schema.GroupID{1, 2}}))
+		_, err2 := n.g(1).Committer().Decide(ctx, w.Txn, 0, true)
 		if v == 7 {
 			require.NoError(t, err)
 			require.NoError(t, err2)
@@ -375,7 +375,7 @@ func TestSchemaCheck(t *testing.T) {
 		}
 		require.ErrorIs(t, err, ErrSchemaChanged)
 		require.ErrorIs(t, err2, ErrSchemaChanged)
-		o, err := n.g(1).Decide(ctx, w.Txn, 0, false)
+		o, err := n.g(1).Committer().Decide(ctx, w.Txn, 0, false)
 		require.NoError(t, err)
 		require.False(t, o.Committed)
 	}

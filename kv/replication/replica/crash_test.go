@@ -101,7 +101,7 @@ func (h *history) try(n *node, a *attempt, rng *rand.Rand) error {
 	if len(groups) == 1 {
 		w, err := part(groups[0])
 		if err == nil {
-			a.ts, err = n.g(groups[0]).Commit(ctx, CommitRequest{Write: w})
+			a.ts, err = n.g(groups[0]).Committer().Commit(ctx, CommitRequest{Write: w})
 		}
 		h.ack(a, err)
 		return err
@@ -113,13 +113,13 @@ func (h *history) try(n *node, a *attempt, rng *rand.Rand) error {
 	for _, g := range groups {
 		w, err := part(g)
 		if err == nil {
-			err = n.g(g).Prepare(ctx, PrepareRequest{Write: w, Anchor: parts[0], Participants: parts})
+			err = n.g(g).Committer().Prepare(ctx, PrepareRequest{Write: w, Anchor: parts[0], Participants: parts})
 		}
 		if err != nil {
 			return err
 		}
 	}
-	o, err := n.g(groups[0]).Decide(ctx, a.txn, 0, rng.IntN(8) > 0)
+	o, err := n.g(groups[0]).Committer().Decide(ctx, a.txn, 0, rng.IntN(8) > 0)
 	if o.Committed {
 		a.ts = o.TS
 		h.ack(a, err)
@@ -128,7 +128,7 @@ func (h *history) try(n *node, a *attempt, rng *rand.Rand) error {
 		return err // the coordinator dies here, or later
 	}
 	for _, g := range groups {
-		if err := n.g(g).Resolve(ctx, a.txn, o); err != nil {
+		if err := n.g(g).Committer().Resolve(ctx, a.txn, o); err != nil {
 			return err
 		}
 	}

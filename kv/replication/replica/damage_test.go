@@ -102,9 +102,9 @@ func TestSnapshotWithoutRoom(t *testing.T) {
 	n.openShards(0, 1)
 	pass := func() error {
 		var b bytes.Buffer
-		require.NoError(t, n.g(1).writeState(&b, n.data.Reader()))
+		require.NoError(t, n.g(1).driver.writeState(&b, n.data.Reader()))
 		files := n.data.NewImport()
-		return errors.Join(n.g(1).readState(&b, files), files.Drop())
+		return errors.Join(n.g(1).driver.readState(&b, files), files.Drop())
 	}
 	require.NoError(t, pass())
 	b := segmentBatch(t, n, 1, smallSnapshot)
@@ -120,7 +120,7 @@ func TestDiscardDamaged(t *testing.T) {
 	require.NoError(t, x.data.Verify(t.Context(), store.GroupRange{First: 1, Last: 1}))
 	require.Contains(t, x.Damaged(), schema.GroupID(1))
 	g := x.g(1)
-	g.stopDamaged(g.writeState(io.Discard, x.data.Reader()))
+	g.stopDamaged(g.driver.writeState(io.Discard, x.data.Reader()))
 	eventually(t, "the quarantine", func() bool { return x.Group(1) == nil })
 
 	require.NoError(t, x.DiscardDamaged(func(id schema.GroupID, _ uint64) bool { return id != 1 }))

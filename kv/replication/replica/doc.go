@@ -4,6 +4,17 @@
 // that drives etcd's Raft library. docs/commit-protocol.md describes the protocol and explains why
 // it is correct.
 //
+// # The parts of a group
+//
+//	Group       the replica's published state: shards, members and read barriers
+//	Committer   commits in one or two phases, and sweeps up abandoned transactions
+//	Locks       row locks that are taken before a commit
+//	Mover       the steps of moves and merges
+//	Feed        change records
+//	driver      runs Raft: its log, messages and snapshots
+//	machine     the replicated state, which the applier writes
+//	leader      what the leader knows beyond that, for one term
+//
 // # The path of a commit
 //
 //	caller      Commit locks and validates, then marks the transaction as deciding

@@ -131,7 +131,8 @@ func (m *machine) failExport(ids []schema.ShardID) {
 }
 
 // Export begins to read a move that is in the phase MoveSending. The group's previous Export fails.
-func (g *Group) Export(ctx context.Context, id schema.Timestamp) (*Export, error) {
+func (mv Mover) Export(ctx context.Context, id schema.Timestamp) (*Export, error) {
+	g := mv.g
 	l, err := g.current(ctx)
 	if err != nil {
 		return nil, err
@@ -242,7 +243,7 @@ func (x *Export) seek() bool {
 }
 
 // CloseShards makes the group refuse writes to the shards, and waits for those that it has admitted.
-// The next page that has caught up is then the last. The result is the summary for InstallMove.
+// The next page that has caught up is then the last. The result is the summary for Mover.Install.
 func (x *Export) CloseShards(ctx context.Context) (summary []byte, err error) {
 	l, m, v := x.l, x.l.g.m, x.tap.move
 	if err := l.closeAndDrain(ctx, v); err != nil {

@@ -47,7 +47,7 @@ type FeedPiece struct {
 	Data    []byte
 }
 
-// FeedPage is the result of ReadFeed.
+// FeedPage is the result of Feed.Read.
 type FeedPage struct {
 	Pieces []FeedPiece
 	// Next is the position before which the group has no further piece, and never will.
@@ -91,9 +91,15 @@ func (m *machine) putFeedState() error {
 	return nil
 }
 
-// TrimFeed deletes the records up to a timestamp, in all replicas.
-func (g *Group) TrimFeed(ctx context.Context, upTo schema.Timestamp) error {
-	l, err := g.current(ctx)
+// Feed is the part of a group that reads and trims its change records. The state machine writes them.
+type Feed struct{ g *Group }
+
+// Feed returns the part of the group that has the change records.
+func (g *Group) Feed() Feed { return Feed{g} }
+
+// Trim deletes the records up to a timestamp, in all replicas.
+func (fd Feed) Trim(ctx context.Context, upTo schema.Timestamp) error {
+	l, err := fd.g.current(ctx)
 	if err == nil {
 		_, err = l.submit(ctx, cmdTrimFeed, 8, func(b []byte) []byte { return appendTS(b, upTo) })
 	}
@@ -111,29 +117,30 @@ func (m *machine) trimFeed(body []byte) error {
 	return m.batch.DeleteRange(m.feedKey(nil, FeedAfter(m.feed.trimmed)), m.feedKey(nil, FeedAfter(upTo)), nil)
 }
 
-func (g *Group) feedState() feedState {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	return g.m.feed
+func (fd Feed) state() feedState {
+	fd.g.m.mu.Lock()
+	defer fd.g.m.mu.Unlock()
+	return fd.g.m.feed
 }
 
-// HasFeed reports whether this replica stores any record.
-func (g *Group) HasFeed() bool {
-	f := g.feedState()
+// HasRecords reports whether this replica stores any record.
+func (fd Feed) HasRecords() bool {
+	f := fd.state()
 	return f.newest > f.trimmed
 }
 
-// FeedBytes returns the size of this replica's records above a timestamp. Commits that were applied out of
+// Bytes returns the size of this replica's records above a timestamp. Commits that were applied out of
 // order make it inexact.
-func (g *Group) FeedBytes(after schema.Timestamp) (size int64, err error) {
-	f := g.feedState()
+func (fd Feed) Bytes(after schema.Timestamp) (size int64, err error) {
+	f := fd.state()
 	if after = max(after, f.trimmed); f.newest <= after {
 		return 0, nil
 	}
-	it, err := g.m.data.NewIter(&store.IterOptions{LowerBound: g.m.feedKey(nil, FeedAfter(after)), UpperBound: g.m.feedKey(nil, FeedAfter(f.newest))})
+	it, err := fd.g.m.data.NewIter(&store.IterOptions{LowerBound: fd.g.m.feedKey(nil, FeedAfter(after)), UpperBound: fd.g.m.feedKey(nil, FeedAfter(f.newest))})
 	if err != nil {
 		return 0, err
 	}
+	// Each piece begins with the bytes of all earlier ones, so one lookup gives the sum.
 	if it.First() {
 		r := reader{b: it.Value()}
 		size = int64(f.total - min(f.total, r.uint64()))
@@ -141,18 +148,21 @@ func (g *Group) FeedBytes(after schema.Timestamp) (size int64, err error) {
 	return size, it.Close()
 }
 
-// ReadFeed returns about so many bytes of pieces, from a position up to a timestamp from the oracle.
-func (g *Group) ReadFeed(ctx context.Context, from FeedPosition, upTo schema.Timestamp, size int) (page FeedPage, err error) {
+// Read returns about so many bytes of pieces, from a position up to a timestamp from the oracle.
+func (fd Feed) Read(ctx context.Context, from FeedPosition, upTo schema.Timestamp, size int) (page FeedPage, err error) {
+	g := fd.g
+	// The mark precedes the barrier, so that the read fails if the replica's data is replaced after it.
 	mark := g.m.data.Mark()
 	// A feed holds no horizon back (F5). A barrier at a later timestamp serves as well.
 	for err = ErrTooOld; errors.Is(err, ErrTooOld); {
 		err = g.ReadBarrier(ctx, max(upTo, g.Horizon()))
 	}
-	if f := g.feedState(); err != nil || from.Commit > min(f.newest, upTo) {
+	if f := fd.state(); err != nil || from.Commit > min(f.newest, upTo) {
 		return FeedPage{Next: FeedAfter(max(upTo, from.Commit-1)), IsTrimmed: from.Commit <= f.trimmed}, err
 	}
 	snapshot := mark.NewSnapshot(func(id schema.GroupID) bool { return id == g.id })
 	defer func() { err = errors.Join(err, snapshot.Close()) }()
+	// A trim may have come since the check above. The snapshot's own state says what it lacks.
 	state, err := getCopy(snapshot, g.m.feedStateKey())
 	if stored := (reader{b: state}); err != nil || from.Commit <= stored.ts() { // F4
 		return FeedPage{IsTrimmed: true}, err

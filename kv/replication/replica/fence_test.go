@@ -69,7 +69,7 @@ func TestFence(t *testing.T) {
 	f = fence()
 	require.EqualValues(t, 3<<8, f.To)
 	f.Lift()
-	require.NoError(t, l.g(1).Resolve(ctx, txn, Outcome{}))
+	require.NoError(t, l.g(1).Committer().Resolve(ctx, txn, Outcome{}))
 	f = fence()
 	require.EqualValues(t, 5<<8, f.To)
 
@@ -121,12 +121,12 @@ func TestLatePartIsRefused(t *testing.T) {
 	first, l := n.leader(t)
 	l.openShards(0, 1)
 	commit := func(w Write) error {
-		_, err := l.g(1).Commit(ctx, CommitRequest{Write: w})
+		_, err := l.g(1).Committer().Commit(ctx, CommitRequest{Write: w})
 		return err
 	}
 	before, late, after := oracle.now(), l.partWrite(oracle.now()), oracle.now()
 	require.NoError(t, commit(l.partWrite(before)))
-	asOf, err := l.g(1).Commit(ctx, CommitRequest{Write: l.partWrite(after)})
+	asOf, err := l.g(1).Committer().Commit(ctx, CommitRequest{Write: l.partWrite(after)})
 	require.NoError(t, err)
 	live := l.partWrite(oracle.now())
 
@@ -140,7 +140,7 @@ func TestLatePartIsRefused(t *testing.T) {
 	require.NoError(t, l.g(1).Transfer(ctx, first%3+1))
 	_, l = n.leader(t)
 	require.ErrorIs(t, commit(late), ErrTooOld)
-	require.ErrorIs(t, l.g(1).Prepare(ctx, PrepareRequest{Write: late, Anchor: 1, Participants: []schema.GroupID{1}}), ErrTooOld)
+	require.ErrorIs(t, l.g(1).Committer().Prepare(ctx, PrepareRequest{Write: late, Anchor: 1, Participants: []schema.GroupID{1}}), ErrTooOld)
 	require.NoError(t, commit(live))
 	n.equal(t)
 }
@@ -162,11 +162,11 @@ func TestLatePartRacesWithRepack(t *testing.T) {
 	ok, err := local.Repack(ctx, sh(1, 0), last, nil, nil, []Repacked{part(1 << 8)})
 	require.NoError(t, err)
 	require.False(t, ok)
-	n.g(1).leave(leave)
+	n.g(1).committer.leave(leave)
 
 	var pending rewrite
 	pending.add(local, reshaped{id: sh(1, 0), last: last})
 	require.Len(t, pending.shards, 1)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write: late})
+	_, err = n.g(1).Committer().Commit(ctx, CommitRequest{Write: late})
 	require.ErrorIs(t, err, ErrTooOld)
 }

@@ -10,9 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/replication/raftlog"
@@ -20,16 +18,19 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Group is this node's replica of one replication group. All methods may be called
-// by any number of goroutines. Those that take a context return soon after it ends;
-// the effect of a request that is in the log by then is unknown.
+// Group is this node's replica of one replication group. It publishes the replica's state, and serves reads
+// and changes of shards. Its parts do the other work: Committer, Locks, Mover, Feed, and the driver of Raft.
+//
+// All exported methods of these types may be called by any number of goroutines. Those that take a context
+// return soon after it ends; the effect of a request that is in the log by then is unknown.
 type Group struct {
 	h   *Host
 	id  schema.GroupID
-	m   *machine // m.mu guards leader and commits too
+	m   *machine // m.mu guards leader too
 	log *raftlog.Log
-	w   *worker
-	in  inbox
+
+	driver    driver
+	committer Committer
 
 	// ctx ends when the replica is being removed or the Host stops. running counts the applier and
 	// the committer, and done is closed when a replica that is being removed has stopped.
@@ -38,33 +39,7 @@ type Group struct {
 	running sync.WaitGroup
 	done    chan struct{}
 
-	// savedTicks belongs to the Host's clock; see tick.
-	savedTicks int
-
-	// The worker's own.
-	stopped    bool // raft must not run any more
-	raft       *raft.RawNode
-	leading    bool
-	leaderTerm uint64 // term of leader, 0 for none
-	// incoming is the snapshot that raft has taken or is to take, held what it wants
-	// written since it took it: that waits until the applier has installed the snapshot.
-	incoming *incoming
-	held     []*pb.Message
-	// hard is newer than what the log has by the commit index alone, nil if it is not. Raft can do without that, so
-	// it goes with the next entries.
-	hard    *pb.HardState
-	offered []*incoming // snapshots that wait until what is committed is applied
-	// lastHeard says in which tick another replica has sent something.
-	ticks     int
-	lastHeard map[uint64]int
-	notices   commitNotices
-	spare     spareAppends
-	// pastCommits has the commit index at the last two multiples of electionTicks, the older one first.
-	pastCommits [2]uint64
-	// appendOnly says which followers had append-only shards when they last answered a heartbeat.
-	appendOnly map[uint64]bool
-
-	// What others read of the worker's.
+	// What others may read of Raft's state.
 	term, commit, leaderID atomic.Uint64
 	sole                   atomic.Bool
 	voters                 atomic.Pointer[[]uint64] // nil during a change of the voters
@@ -75,24 +50,13 @@ type Group struct {
 	serving atomic.Uint64
 	applyq  applyQueue
 	folding atomic.Bool // the applier is asked to fold shards
-	// resigned is set when the group was handed over because a snapshot met corruption here.
-	resigned atomic.Bool
-	silent   atomic.Bool // see SetSilent
+	silent  atomic.Bool // see SetSilent
 	// durable is the applied index that a crash cannot undo.
 	durable atomic.Uint64
 	size    atomic.Int64 // of the group in the data store, in bytes; 0 for the only replica
 	// shared says that Local must use the log: there are other replicas, and all are alike. The applier
 	// writes it.
 	shared atomic.Bool
-	// budget bounds the proposals in flight, in bytes, and bulkBudget the large ones among them.
-	budget, bulkBudget *semaphore.Weighted
-	reads              sync.Map // of ReadIndex: number → chan struct{}
-
-	commits    []*commitRequest // each of a caller that waits
-	commitWake chan struct{}
-	committing chan struct{} // holds a token while somebody turns commits into entries
-	inflight   int           // commit entries not applied yet; under the machine's mu, as commits are
-	delay      commitDelay
 
 	// smallCommitAt is when the last small commit began here, in ns since the Unix epoch.
 	smallCommitAt atomic.Int64
@@ -103,18 +67,16 @@ type Group struct {
 
 // openGroup recovers a group: its state from the data store, its log behind it.
 func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, voters []uint64) (*Group, error) {
-	g := &Group{
-		h: h, id: id, lastHeard: map[uint64]int{}, appendOnly: map[uint64]bool{},
-		budget: semaphore.NewWeighted(budgetBytes), bulkBudget: semaphore.NewWeighted(bulkBudgetBytes),
-		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1), done: make(chan struct{}),
-	}
+	g := &Group{h: h, id: id, done: make(chan struct{})}
+	g.driver.init(g)
+	g.committer.init(g)
 	g.applyq.init()
 	var err error
 	cache := int(h.logEntries.Limit()) / max(len(h.opts.Groups), len(h.list())+1)
 	if g.log, err = raftlog.Open(h.opts.Log, id, cache, boot, replica, voters); err != nil {
 		return nil, fmt.Errorf("log of group %d: %w", id, err)
 	}
-	g.log.State = func() (*pb.SnapshotMetadata, error) { return g.snapshotOf(h.opts.Data.Reader()) }
+	g.log.State = func() (*pb.SnapshotMetadata, error) { return g.driver.snapshotOf(h.opts.Data.Reader()) }
 	index, term := g.log.Origin()
 	if g.m, err = newMachine(id, h.opts.Data, index, term); err != nil {
 		return nil, err
@@ -153,10 +115,9 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 }
 
 // start gives the group to a worker.
-func (g *Group) start(w *worker) (err error) {
-	g.w = w
+func (g *Group) start(w *worker) error {
 	g.ctx, g.cancel = context.WithCancel(g.h.ctx)
-	if g.raft, err = raft.NewRawNode(g.raftConfig()); err != nil {
+	if err := g.driver.start(w); err != nil {
 		return fmt.Errorf("group %d: %w", g.id, err)
 	}
 	return nil
@@ -366,21 +327,12 @@ func (g *Group) Info() GroupInfo {
 	g.m.mu.Unlock()
 	i.Committed = max(i.Committed, i.Applied)
 	ch := make(chan []ReplicaInfo, 1)
-	g.post(func(in *letters) { in.calls = append(in.calls, func() { ch <- g.replicas() }) })
+	g.driver.post(func(in *letters) { in.calls = append(in.calls, func() { ch <- g.driver.replicas() }) })
 	select {
 	case i.Replicas = <-ch:
 	case <-g.ctx.Done():
 	}
 	return i
-}
-
-// replicas describes the members; the worker calls it.
-func (g *Group) replicas() (out []ReplicaInfo) {
-	for id, p := range g.raft.Status().Progress {
-		out = append(out, ReplicaInfo{id, p.IsLearner, p.Match, g.heard(id) || id == g.log.Replica, g.appendOnly[id], g.isBehind(id, p.Match)})
-	}
-	slices.SortFunc(out, func(a, b ReplicaInfo) int { return cmp.Compare(a.ID, b.ID) })
-	return out
 }
 
 // unknown returns the error of a request that was given up in the log.

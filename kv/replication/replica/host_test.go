@@ -150,7 +150,7 @@ func set(s schema.ShardID, checkTS schema.Timestamp, ws ...write) []byte {
 
 // commit commits writes to the default shard in a group, read at ts.
 func (n *node) commit(group int, ts schema.Timestamp, ws ...write) (schema.Timestamp, error) {
-	return n.g(group).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), ReadTS: ts, WriteSet: set(sh(1, 0), ts, ws...)}})
+	return n.g(group).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), ReadTS: ts, WriteSet: set(sh(1, 0), ts, ws...)}})
 }
 
 func (n *node) mustCommit(group int, ws ...write) schema.Timestamp {
@@ -166,9 +166,9 @@ func (n *node) nextTerm(group int) {
 	g := n.g(group)
 	term := g.serving.Load()
 	other, next := uint64(9), term+1
-	g.post(func(in *letters) {
+	g.driver.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
-			_ = g.raft.Step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &other, To: &g.log.Replica, Term: &next})
+			_ = g.driver.raft.Step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &other, To: &g.log.Replica, Term: &next})
 		})
 	})
 	eventually(n.t, "a new term", func() bool { return g.serving.Load() > term })
@@ -208,7 +208,7 @@ func (n *node) prepare(txn TxnID, anchor int, participants []int, group int, ws 
 	for _, p := range participants {
 		gs = append(gs, schema.GroupID(p))
 	}
-	return n.g(group).Prepare(ctx, PrepareRequest{Write: n.write(txn, ws...), Anchor: schema.GroupID(anchor), Participants: gs})
+	return n.g(group).Committer().Prepare(ctx, PrepareRequest{Write: n.write(txn, ws...), Anchor: schema.GroupID(anchor), Participants: gs})
 }
 
 // dump renders all keys of a group but the applied state, for comparison.

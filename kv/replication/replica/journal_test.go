@@ -89,11 +89,11 @@ func TestLateResolveInDirectory(t *testing.T) {
 			txn := n.ids.Next()
 			require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 2, insert("row", "1")))
 			require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, blind("entry", "1")))
-			o, err := n.g(2).Decide(ctx, txn, 0, true)
+			o, err := n.g(2).Committer().Decide(ctx, txn, 0, true)
 			require.NoError(t, err)
 			n.mustCommit(1, write{kind: mvcc.Retract, check: mvcc.None, key: "entry"})
 			c.meanwhile(n)
-			require.NoError(t, n.g(1).Resolve(ctx, txn, o))
+			require.NoError(t, n.g(1).Committer().Resolve(ctx, txn, o))
 
 			at := n.oracle.now()
 			seeker := mvcc.NewSeeker(n.Rows().Live())

@@ -29,7 +29,8 @@ func (h *Host) measureLogRoom() {
 
 // keepFor returns the index after which the log stays for a replica that has the entries up to match.
 // It returns math.MaxUint64 if the replica should get a snapshot instead. The worker calls it.
-func (g *Group) keepFor(match uint64) uint64 {
+func (d *driver) keepFor(match uint64) uint64 {
+	g := d.g
 	if match == 0 { // a new leader does not know
 		match = g.log.First() - 1
 	}
@@ -40,6 +41,6 @@ func (g *Group) keepFor(match uint64) uint64 {
 }
 
 // isBehind computes ReplicaInfo.IsBehind. It goes by time, because an entry may have any size. The worker calls it.
-func (g *Group) isBehind(replica, match uint64) bool {
-	return replica != g.log.Replica && match < max(g.pastCommits[0], 1)
+func (d *driver) isBehind(replica, match uint64) bool {
+	return replica != d.g.log.Replica && match < max(d.pastCommits[0], 1)
 }

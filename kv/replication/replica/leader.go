@@ -32,7 +32,7 @@ type leader struct {
 	witness int
 
 	locks *rowlock.Table
-	// lockGate is nil unless HoldBackLocks is in force, whose end closes it.
+	// lockGate is nil unless Locks.HoldBack is in force, whose end closes it.
 	lockGate chan struct{}
 	// active holds the requests that commit, prepare or decide a transaction, one
 	// at a time each; the channel is closed when the request ends.
@@ -100,7 +100,8 @@ type proposal struct {
 }
 
 // elected begins a term as leader.
-func (g *Group) elected(term uint64) {
+func (d *driver) elected(term uint64) {
+	g := d.g
 	l := &leader{
 		g: g, term: term, up: make(chan struct{}), lost: make(chan struct{}),
 		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{},
@@ -109,7 +110,7 @@ func (g *Group) elected(term uint64) {
 		sharedPushes: map[TxnID]*sharedPush{},
 		writing:      map[TxnID][]shardUse{}, positions: map[TxnID]int{}, scheduled: map[TxnID]schema.Timestamp{},
 	}
-	g.leaderTerm = term
+	d.leaderTerm = term
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	for _, s := range g.m.shards.inUse {
@@ -119,8 +120,9 @@ func (g *Group) elected(term uint64) {
 }
 
 // deposed ends the term, if there is one: whoever waits learns it.
-func (g *Group) deposed() {
-	g.leaderTerm = 0
+func (d *driver) deposed() {
+	g := d.g
+	d.leaderTerm = 0
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	g.endTerm(ErrUnknown)
@@ -139,7 +141,7 @@ func (g *Group) endTerm(err error) {
 		close(l.up)
 	}
 	for _, p := range l.proposals {
-		g.finish(p, &result{err: err})
+		g.committer.finish(p, &result{err: err})
 	}
 }
 
@@ -204,7 +206,7 @@ func (l *leader) serve() {
 	l.ready = true
 	l.g.serving.Store(l.term)
 	close(l.up)
-	l.g.wakeCommitter()
+	l.g.committer.wake()
 }
 
 // current returns the group's leader if it is this replica, once it serves.

@@ -109,7 +109,7 @@ func (h *Host) openReplica(id schema.GroupID, replica uint64, voters []uint64, b
 
 // run starts the goroutines of a replica.
 func (g *Group) run() {
-	for _, f := range []func(){g.runApply, g.runCommitter} {
+	for _, f := range []func(){g.runApply, g.committer.run} {
 		g.running.Add(1)
 		g.h.wg.Go(func() {
 			defer g.running.Done()
@@ -124,10 +124,10 @@ func (g *Group) run() {
 // Campaign starts an election unless this replica knows a leader. It spares a new group the
 // election timeout.
 func (g *Group) Campaign() {
-	g.post(func(in *letters) {
+	g.driver.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
 			if g.leaderID.Load() == 0 {
-				_ = g.raft.Campaign()
+				_ = g.driver.raft.Campaign()
 			}
 		})
 	})
@@ -164,20 +164,20 @@ func (g *Group) stop() error {
 	closed := g.h.ctx.Done()
 	// Take the worker's turn, so that raft has run for the last time when the term ends below.
 	select {
-	case g.w.busy <- struct{}{}:
+	case g.driver.w.busy <- struct{}{}:
 	case <-closed:
 		return ErrClosed
 	}
-	g.stopped = true
-	g.in.close()
-	<-g.w.busy
+	g.driver.stopped = true
+	g.driver.in.close()
+	<-g.driver.w.busy
 
 	g.cancel()
 	g.halt(ErrNotLeader)
 	g.running.Wait()
 	// Callers do the work of the committer and the collector themselves. Keep their tokens for ever.
 	select {
-	case g.committing <- struct{}{}:
+	case g.committer.committing <- struct{}{}:
 	case <-closed:
 		return ErrClosed
 	}
@@ -197,11 +197,7 @@ func (g *Group) halt(refusal error) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	g.endTerm(ErrUnknown)
-	commits := g.commits
-	g.commits = nil
-	for _, c := range commits {
-		c.l.finishCommits([]*commitRequest{c}, func(int) commitResult { return commitResult{err: refusal} })
-	}
+	g.committer.refuseWaiting(refusal)
 }
 
 // fatal stops the Host, unless the error merely comes from stopping this replica, or from damage

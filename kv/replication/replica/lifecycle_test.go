@@ -43,7 +43,7 @@ func TestRemoveUnderLoad(t *testing.T) {
 		for w := range errs {
 			wg.Go(func() {
 				for errs[w] == nil {
-					if _, errs[w] = g.Commit(ctx, CommitRequest{Write: n.write(n.ids.Next(), blind(fmt.Sprint(w), "x"))}); errs[w] == nil && w == 0 {
+					if _, errs[w] = g.Committer().Commit(ctx, CommitRequest{Write: n.write(n.ids.Next(), blind(fmt.Sprint(w), "x"))}); errs[w] == nil && w == 0 {
 						_, errs[w] = g.Collect(ctx, Horizons{All: 1})
 					}
 					commits.Add(1)

@@ -70,14 +70,21 @@ const (
 	Skipped
 )
 
+// Locks is the part of a group that locks rows before a commit. The locks themselves are in the type leader,
+// because they end with its term.
+type Locks struct{ g *Group }
+
+// Locks returns the part of the group that locks rows.
+func (g *Group) Locks() Locks { return Locks{g} }
+
 // Lock locks keys for a transaction, one after the other, and appends to dst what became
 // of each. It returns the term in which the locks are valid, for Write.LockTerm, also
 // after an error, when the transaction may have some of them.
 //
 // Everything that was committed to a locked key is applied, so that a snapshot of the
 // data store taken afterwards has its newest version.
-func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locked, uint64, error) {
-	l, err := g.current(ctx)
+func (lk Locks) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locked, uint64, error) {
+	l, err := lk.g.current(ctx)
 	if err == nil {
 		err = l.endEarlierBookings(ctx)
 	}
@@ -89,7 +96,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 		o.Brief = make(chan struct{})
 	}
 	run := lockRun{l: l, r: r, o: o, got: dst, unlocked: *mvcc.ReadWrites(r.Keys), unchecked: *mvcc.ReadWrites(r.Keys)}
-	run.reporter = lockReporter{watches: &g.m.watches, txn: r.Txn}
+	run.reporter = lockReporter{watches: &lk.g.m.watches, txn: r.Txn}
 	err = run.lockAll(ctx)
 	return run.got, l.term, err
 }
@@ -99,7 +106,8 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 //
 // Unlike Lock, it does not ask whether a prepared holder has committed. The caller has passed the
 // read barrier, so such a commit is later than its snapshot, and Lock would skip the changed row too.
-func (g *Group) LockedByOther(txn TxnID, s Strength, shard schema.ShardID, rowKey []byte) bool {
+func (lk Locks) LockedByOther(txn TxnID, s Strength, shard schema.ShardID, rowKey []byte) bool {
+	g := lk.g
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	if g.leader == nil || g.leader.locks.Held() == 0 {
@@ -225,7 +233,8 @@ func (l *leader) giveBackKey(o *rowlock.Owner, h uint64) {
 
 // Unlock releases what a transaction has locked at a level of at least from. It does
 // nothing to the locks that a Commit or Prepare of the transaction has taken over.
-func (g *Group) Unlock(txn TxnID, from uint32) {
+func (lk Locks) Unlock(txn TxnID, from uint32) {
+	g := lk.g
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	if g.leader != nil {
@@ -235,10 +244,10 @@ func (g *Group) Unlock(txn TxnID, from uint32) {
 
 // UnlockKeys releases the keys of a request that Lock has granted, whatever else the
 // transaction has at that level.
-func (g *Group) UnlockKeys(r *LockRequest) error {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	l := g.leader
+func (lk Locks) UnlockKeys(r *LockRequest) error {
+	lk.g.m.mu.Lock()
+	defer lk.g.m.mu.Unlock()
+	l := lk.g.leader
 	if l == nil {
 		return nil // the locks are lost with the term
 	}

@@ -31,7 +31,7 @@ func TestLockPassesChangedRows(t *testing.T) {
 		}
 		n.mustCommit(1, update(keys[91], "2"))
 		lock := func(limit int, keys ...string) []Locked {
-			got, _, err := n.g(1).Lock(ctx, &LockRequest{Txn: n.ids.Next(), Strength: Update, Wait: SkipLocked, Limit: limit, Keys: keysOf(old, keys...)}, nil)
+			got, _, err := n.g(1).Locks().Lock(ctx, &LockRequest{Txn: n.ids.Next(), Strength: Update, Wait: SkipLocked, Limit: limit, Keys: keysOf(old, keys...)}, nil)
 			require.NoError(t, err)
 			return got
 		}
@@ -50,7 +50,7 @@ func TestDeadlockBehindCrowd(t *testing.T) {
 		n.openShards(0, 1)
 		g, at := n.g(1), n.oracle.now()
 		lock := func(ctx context.Context, txn TxnID, timeout time.Duration, key string) error {
-			_, _, err := g.Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Timeout: timeout, Keys: keysOf(at, key)}, nil)
+			_, _, err := g.Locks().Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Timeout: timeout, Keys: keysOf(at, key)}, nil)
 			return err
 		}
 		searchers := func() (count int) {
@@ -69,7 +69,7 @@ func TestDeadlockBehindCrowd(t *testing.T) {
 		for range 200 {
 			txn := n.ids.Next()
 			crowd.Go(func() {
-				defer g.Unlock(txn, 0)
+				defer g.Locks().Unlock(txn, 0)
 				if err := lock(ctx, txn, 0, "a"); err != nil {
 					t.Error(err)
 				}
@@ -85,14 +85,14 @@ func TestDeadlockBehindCrowd(t *testing.T) {
 		require.Empty(t, outcome)
 
 		crowd.Go(func() {
-			defer g.Unlock(b, 0)
+			defer g.Locks().Unlock(b, 0)
 			if err := lock(ctx, b, 0, "a"); err != nil {
 				t.Error(err)
 			}
 		})
 		require.Equal(t, 2, searchers())
 		require.ErrorAs(t, <-outcome, new(*DeadlockError))
-		g.Unlock(a, 0)
+		g.Locks().Unlock(a, 0)
 		crowd.Wait()
 		require.Empty(t, g.h.waiters.bySession)
 	})
@@ -106,7 +106,7 @@ func TestHoldBackLocks(t *testing.T) {
 		n.openShards(0, 1)
 		g, at := n.g(1), n.oracle.now()
 		lock := func(txn TxnID, wait Wait, key string) error {
-			_, _, err := g.Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Wait: wait, Keys: keysOf(at, key)}, nil)
+			_, _, err := g.Locks().Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Wait: wait, Keys: keysOf(at, key)}, nil)
 			return err
 		}
 		holder, waiter, newcomer, granted := n.ids.Next(), n.ids.Next(), n.ids.Next(), make(chan error, 2)
@@ -114,12 +114,12 @@ func TestHoldBackLocks(t *testing.T) {
 		go func() { granted <- lock(waiter, WaitForLock, "a") }()
 		synctest.Wait()
 
-		resume := g.HoldBackLocks()
+		resume := g.Locks().HoldBack()
 		go func() { granted <- lock(newcomer, SkipLocked, "b") }()
-		require.False(t, g.AwaitLockHolders(ctx, time.Second))
+		require.False(t, g.Locks().AwaitHolders(ctx, time.Second))
 		require.NoError(t, lock(holder, WaitForLock, "c"))
-		time.AfterFunc(time.Second/2, func() { g.Unlock(holder, 0) })
-		require.True(t, g.AwaitLockHolders(ctx, time.Second))
+		time.AfterFunc(time.Second/2, func() { g.Locks().Unlock(holder, 0) })
+		require.True(t, g.Locks().AwaitHolders(ctx, time.Second))
 		synctest.Wait()
 		require.Empty(t, granted)
 		require.Zero(t, g.leader.locks.Kept())

@@ -69,7 +69,7 @@ func testLockWaitWatchesCaller(t *testing.T) {
 	watched = wire.WithCallerWatch(watched, hangUp)
 	lock := func() error {
 		r := &LockRequest{Txn: n.ids.Next(), Strength: Update, Wait: WaitForLock, Timeout: 10 * time.Second, Keys: keysOf(n.oracle.now(), "a")}
-		_, _, err := n.g(1).Lock(watched, r, nil)
+		_, _, err := n.g(1).Locks().Lock(watched, r, nil)
 		return err
 	}
 	require.NoError(t, lock())
@@ -92,7 +92,7 @@ func testLock(t *testing.T) {
 	n.mustCommit(1, update("b", "2"), remove("c"))
 
 	lock := func(txn TxnID, s Strength, w Wait, level uint32, keys ...string) ([]Locked, error) {
-		got, term, err := g.Lock(ctx, &LockRequest{Txn: txn, Strength: s, Wait: w, Level: level, Timeout: 20 * time.Millisecond, Keys: keysOf(old, keys...)}, nil)
+		got, term, err := g.Locks().Lock(ctx, &LockRequest{Txn: txn, Strength: s, Wait: w, Level: level, Timeout: 20 * time.Millisecond, Keys: keysOf(old, keys...)}, nil)
 		require.True(t, err != nil || g.Holds(term))
 		return got, err
 	}
@@ -117,7 +117,7 @@ func testLock(t *testing.T) {
 	require.Zero(t, n.waiting(1))
 
 	// b has c skipped, since it changed, and does not keep it.
-	g.Unlock(a, 0)
+	g.Locks().Unlock(a, 0)
 	must(Changed, Gone, Held)(lock(b, Update, SkipLocked, 0, "b", "c", "a"))
 	must(Changed, Gone)(lock(a, Update, WaitForLock, 0, "b", "c"))
 
@@ -129,7 +129,7 @@ func testLock(t *testing.T) {
 	must(Held)(lock(b, Update, WaitForLock, 2, "d"))
 	_, err = lock(a, KeyShare, NoWait, 0, "d")
 	require.ErrorIs(t, err, ErrLocked)
-	g.Unlock(b, 1)
+	g.Locks().Unlock(b, 1)
 	must(Held)(lock(a, Share, NoWait, 0, "d"))
 	_, err = lock(a, NoKeyUpdate, NoWait, 0, "d")
 	require.ErrorIs(t, err, ErrLocked)
@@ -147,7 +147,7 @@ func testLock(t *testing.T) {
 	w := Write{Txn: b, ReadTS: old, WriteSet: set(sh(1, 0), old, update("a", "b's"))}
 	own := make(chan error, 1)
 	go func() {
-		_, err := g.Commit(ctx, CommitRequest{Write: w})
+		_, err := g.Committer().Commit(ctx, CommitRequest{Write: w})
 		own <- err
 	}()
 	eventually(t, "b's commit has its locks", func() bool {
@@ -155,7 +155,7 @@ func testLock(t *testing.T) {
 		defer g.m.mu.Unlock()
 		return len(g.leader.deciding) == 1
 	})
-	g.Unlock(b, 0)
+	g.Locks().Unlock(b, 0)
 	require.Equal(t, 1, n.waiting(1))
 	n.oracle.hold.Store(nil)
 	close(hold)
@@ -163,7 +163,7 @@ func testLock(t *testing.T) {
 	require.ErrorIs(t, <-done, ErrConflict)
 	require.Equal(t, "b's", n.get(1, n.oracle.now(), "a"))
 
-	g.Unlock(a, 0)
+	g.Locks().Unlock(a, 0)
 	require.True(t, g.leader.locks.Idle())
 }
 
@@ -178,11 +178,11 @@ func testLocksLost(t *testing.T) {
 	g := n.g(1)
 	n.mustCommit(1, insert("a", "1"), insert("b", "1"))
 	txn := n.ids.Next()
-	_, term, err := g.Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Keys: keysOf(n.oracle.now(), "a")}, nil)
+	_, term, err := g.Locks().Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Keys: keysOf(n.oracle.now(), "a")}, nil)
 	require.NoError(t, err)
 	waits := make(chan error, 1)
 	go func() {
-		_, _, err := g.Lock(ctx, &LockRequest{Txn: n.ids.Next(), Strength: Update, Keys: keysOf(1, "a")}, nil)
+		_, _, err := g.Locks().Lock(ctx, &LockRequest{Txn: n.ids.Next(), Strength: Update, Keys: keysOf(1, "a")}, nil)
 		waits <- err
 	}()
 	eventually(t, "somebody waits", func() bool { return n.waiting(1) == 1 })
@@ -192,10 +192,10 @@ func testLocksLost(t *testing.T) {
 	require.False(t, g.Holds(term))
 	w := n.write(txn, update("b", "2"))
 	w.LockTerm = term
-	_, err = g.Commit(ctx, CommitRequest{Write: w})
+	_, err = g.Committer().Commit(ctx, CommitRequest{Write: w})
 	require.ErrorIs(t, err, ErrLocksLost)
 	w.LockTerm = 0
-	_, err = g.Commit(ctx, CommitRequest{Write: w})
+	_, err = g.Committer().Commit(ctx, CommitRequest{Write: w})
 	require.NoError(t, err)
 }
 
@@ -235,7 +235,7 @@ func TestLockModel(t *testing.T) {
 				mine := map[[2]int]Strength{}
 				for range 1 + rng.IntN(4) {
 					g, k, s := 1+rng.IntN(2), rng.IntN(keys), Strength(rng.IntN(4))
-					_, _, err := n.g(g).Lock(ctx, &LockRequest{Txn: txn, Strength: s, Keys: keysOf(1, fmt.Sprint(k))}, nil)
+					_, _, err := n.g(g).Locks().Lock(ctx, &LockRequest{Txn: txn, Strength: s, Keys: keysOf(1, fmt.Sprint(k))}, nil)
 					if err != nil {
 						var d *DeadlockError
 						if !errors.As(err, &d) {
@@ -260,8 +260,8 @@ func TestLockModel(t *testing.T) {
 				for at, s := range mine {
 					held[at[0]][at[1]][s].Add(-1)
 				}
-				n.g(1).Unlock(txn, 0)
-				n.g(2).Unlock(txn, 0)
+				n.g(1).Locks().Unlock(txn, 0)
+				n.g(2).Locks().Unlock(txn, 0)
 			}
 		})
 	}
@@ -288,7 +288,7 @@ func testDeadlockOfThree(t *testing.T) {
 	}{{1, "a"}, {2, "a"}, {1, "b"}}
 	var txns [3]TxnID
 	lock := func(i, k int) error {
-		_, _, err := n.g(at[k].group).Lock(ctx, &LockRequest{Txn: txns[i], Session: SessionID(i + 1), Strength: Update, Keys: keysOf(1, at[k].key)}, nil)
+		_, _, err := n.g(at[k].group).Locks().Lock(ctx, &LockRequest{Txn: txns[i], Session: SessionID(i + 1), Strength: Update, Keys: keysOf(1, at[k].key)}, nil)
 		return err
 	}
 	for i := range txns {
@@ -299,8 +299,8 @@ func testDeadlockOfThree(t *testing.T) {
 	for i := range txns {
 		go func() {
 			err := lock(i, (i+1)%3)
-			n.g(1).Unlock(txns[i], 0)
-			n.g(2).Unlock(txns[i], 0)
+			n.g(1).Locks().Unlock(txns[i], 0)
+			n.g(2).Locks().Unlock(txns[i], 0)
 			errs <- err
 		}()
 	}
@@ -334,7 +334,7 @@ func testNoDeadlockWithEndedTransaction(t *testing.T) {
 	defer n.close()
 	n.openShards(0, 1)
 	lock := func(txn TxnID) error {
-		_, _, err := n.g(1).Lock(t.Context(), &LockRequest{Txn: txn, Session: 7, Strength: Update, Keys: keysOf(1, "a")}, nil)
+		_, _, err := n.g(1).Locks().Lock(t.Context(), &LockRequest{Txn: txn, Session: 7, Strength: Update, Keys: keysOf(1, "a")}, nil)
 		return err
 	}
 	first := n.ids.Next()
@@ -355,7 +355,7 @@ func TestLockReserve(t *testing.T) {
 		for i := range names {
 			names[i] = fmt.Sprint(txn, i)
 		}
-		got, _, err := n.g(1).Lock(t.Context(), &LockRequest{Txn: txn, Strength: Update, Keys: keysOf(n.oracle.now(), names...)}, nil)
+		got, _, err := n.g(1).Locks().Lock(t.Context(), &LockRequest{Txn: txn, Strength: Update, Keys: keysOf(n.oracle.now(), names...)}, nil)
 		require.ErrorIs(t, err, ErrTooManyLocks)
 		return len(got)
 	}

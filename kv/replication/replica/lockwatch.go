@@ -64,13 +64,14 @@ func (l *leader) reportLocks(r *Write, w *writes) error {
 	})
 }
 
-// LockHolders returns the transactions that may hold row locks in the group, each with a number
+// Holders returns the transactions that may hold row locks in the group, each with a number
 // that falls when it releases any. The map is empty on a replica that is not the leader.
-func (g *Group) LockHolders() map[TxnID]int {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+func (lk Locks) Holders() map[TxnID]int {
+	lk.g.m.mu.Lock()
+	defer lk.g.m.mu.Unlock()
 	holders := map[TxnID]int{}
-	if l := g.leader; l != nil {
+	if l := lk.g.leader; l != nil {
+		// The locks of a commit or a prepare are released all at once, so they count as one.
 		for txn := range l.active {
 			holders[txn] = 1
 		}

@@ -89,9 +89,9 @@ func testMembers(t *testing.T) {
 	n.openShards(0, 1)
 	g := n.g(1)
 	kind, id := pb.ConfChangeAddLearnerNode, uint64(2)
-	g.post(func(in *letters) {
+	g.driver.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
-			_ = g.raft.ProposeConfChange(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: &kind, NodeId: &id}}})
+			_ = g.driver.raft.ProposeConfChange(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: &kind, NodeId: &id}}})
 		})
 	})
 	eventually(t, "the learner is known", func() bool { return len(g.Info().Replicas) == 2 })

@@ -63,14 +63,14 @@ func (l *leader) change(ctx context.Context, want Members) (done bool, err error
 	}
 	l.proposals[p.number] = p
 	g.m.mu.Unlock()
-	g.post(func(in *letters) {
+	g.driver.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
-			none, err := g.proposeChange(p, want)
+			none, err := g.driver.proposeChange(p, want)
 			if none {
 				nothing <- struct{}{}
 			}
 			if none || err != nil {
-				g.finishProposal(p, err)
+				g.committer.finishProposal(p, err)
 			}
 		})
 	})
@@ -84,11 +84,11 @@ func (l *leader) change(ctx context.Context, want Members) (done bool, err error
 
 // proposeChange hands raft the difference between the members and those wanted; none says
 // that there is none. The worker calls it.
-func (g *Group) proposeChange(p *proposal, want Members) (none bool, err error) {
-	if !g.leading || p.term != g.term.Load() {
+func (d *driver) proposeChange(p *proposal, want Members) (none bool, err error) {
+	if !d.leading || p.term != d.g.term.Load() {
 		return false, errStale
 	}
-	s := g.raft.Status()
+	s := d.raft.Status()
 	if len(s.Config.Voters[1]) > 0 {
 		return false, errChanging
 	}
@@ -98,7 +98,7 @@ func (g *Group) proposeChange(p *proposal, want Members) (none bool, err error) 
 	}
 	alive := 0
 	for _, id := range want.Voters {
-		if id == g.log.Replica || g.heard(id) {
+		if id == d.g.log.Replica || d.heard(id) {
 			alive++
 		}
 		if _, ok := s.Config.Voters[0][id]; !ok {
@@ -125,8 +125,8 @@ func (g *Group) proposeChange(p *proposal, want Members) (none bool, err error) 
 	if err != nil {
 		return false, err
 	}
-	m := &pb.Message{Type: pb.MsgProp.Enum(), From: &g.log.Replica, Entries: []*pb.Entry{{Type: &typ, Data: data}}}
-	if err := g.raft.Step(m); err != nil {
+	m := &pb.Message{Type: pb.MsgProp.Enum(), From: &d.g.log.Replica, Entries: []*pb.Entry{{Type: &typ, Data: data}}}
+	if err := d.raft.Step(m); err != nil {
 		return false, fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	if m.Entries[0].GetType() != typ {
@@ -176,8 +176,8 @@ func (g *Group) Transfer(ctx context.Context, to uint64) error {
 	}
 	defer l.settleReliance(ctx)()
 	for {
-		g.post(func(in *letters) {
-			in.calls = append(in.calls, func() { g.raft.TransferLeader(to) })
+		g.driver.post(func(in *letters) {
+			in.calls = append(in.calls, func() { g.driver.raft.TransferLeader(to) })
 		})
 		select {
 		case <-l.lost:

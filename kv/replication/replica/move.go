@@ -143,49 +143,56 @@ func (g *Group) OwnShards(table schema.TableID) []ShardStat {
 	return slices.DeleteFunc(g.Shards(table), func(s ShardStat) bool { return moves.readOnly(s.ID) })
 }
 
-// BeginMove records a move in the phase MoveSending or MoveReceiving.
+// Mover is the part of a group that takes the steps of moves and merges. Their state is in the state machine,
+// so that the next leader can go on; Group.Moves returns it.
+type Mover struct{ g *Group }
+
+// Mover returns the part of the group that takes the steps of moves.
+func (g *Group) Mover() Mover { return Mover{g} }
+
+// Begin records a move in the phase MoveSending or MoveReceiving.
 // The IDs of a group's moves must ascend.
-func (g *Group) BeginMove(ctx context.Context, v *Move) error {
-	return g.moveStep(ctx, stepBegin, v.ID, encodeMove(v))
+func (mv Mover) Begin(ctx context.Context, v *Move) error {
+	return mv.step(ctx, stepBegin, v.ID, encodeMove(v))
 }
 
 // ReceivePage stores a page of an Export. Pages are numbered from 0.
-func (g *Group) ReceivePage(ctx context.Context, id schema.Timestamp, number uint64, page []byte) error {
-	return g.moveStep(ctx, stepReceive, id, append(appendUint64s(nil, number), page...))
+func (mv Mover) ReceivePage(ctx context.Context, id schema.Timestamp, number uint64, page []byte) error {
+	return mv.step(ctx, stepReceive, id, append(appendUint64s(nil, number), page...))
 }
 
-// InstallMove turns the received pages into shards. summary comes from Export.CloseShards. at is a timestamp
+// Install turns the received pages into shards. summary comes from Export.CloseShards. at is a timestamp
 // from after their last commit, and the caller keeps the safepoint from passing it.
-func (g *Group) InstallMove(ctx context.Context, id, at schema.Timestamp, pages uint64, summary []byte) error {
+func (mv Mover) Install(ctx context.Context, id, at schema.Timestamp, pages uint64, summary []byte) error {
 	// The table gets the source's horizon, and a replica trusts that all commits below that are applied.
-	if _, err := g.current(ctx); err != nil {
+	if _, err := mv.g.current(ctx); err != nil {
 		return err
 	}
-	if v := g.Moves().find(id); v != nil {
-		if _, err := g.TableBarrier(ctx, at, v.table()); err != nil {
+	if v := mv.g.Moves().find(id); v != nil {
+		if _, err := mv.g.TableBarrier(ctx, at, v.table()); err != nil {
 			return err
 		}
 	}
-	return g.moveStep(ctx, stepInstall, id, append(appendUint64s(nil, pages, uint64(at)), summary...))
+	return mv.step(ctx, stepInstall, id, append(appendUint64s(nil, pages, uint64(at)), summary...))
 }
 
-// ActivateMove lets the installed shards take writes.
-func (g *Group) ActivateMove(ctx context.Context, id schema.Timestamp) error {
-	return g.moveStep(ctx, stepActivate, id, nil)
+// Activate lets the installed shards take writes.
+func (mv Mover) Activate(ctx context.Context, id schema.Timestamp) error {
+	return mv.step(ctx, stepActivate, id, nil)
 }
 
-// EndMove forgets a move. The group either keeps the shards as its own, or deletes its copy. From then
+// End forgets a move. The group either keeps the shards as its own, or deletes its copy. From then
 // on it refuses reads below horizon, which may be 0.
-func (g *Group) EndMove(ctx context.Context, id schema.Timestamp, keep bool, horizon schema.Timestamp) error {
+func (mv Mover) End(ctx context.Context, id schema.Timestamp, keep bool, horizon schema.Timestamp) error {
 	step := stepDiscard
 	if keep {
 		step = stepKeep
 	}
-	return g.moveStep(ctx, step, id, appendTS(nil, horizon))
+	return mv.step(ctx, step, id, appendTS(nil, horizon))
 }
 
-func (g *Group) moveStep(ctx context.Context, step moveStep, id schema.Timestamp, args []byte) error {
-	l, err := g.current(ctx)
+func (mv Mover) step(ctx context.Context, step moveStep, id schema.Timestamp, args []byte) error {
+	l, err := mv.g.current(ctx)
 	if err != nil {
 		return err
 	}

@@ -45,10 +45,10 @@ func (m *testMove) record(phase MovePhase) *Move {
 
 func (m *testMove) begin() {
 	m.id, m.pages = m.oracle.now(), nil
-	require.NoError(m.t, m.g(m.from).BeginMove(ctx, m.record(MoveSending)))
-	require.NoError(m.t, m.g(m.to).BeginMove(ctx, m.record(MoveReceiving)))
+	require.NoError(m.t, m.g(m.from).Mover().Begin(ctx, m.record(MoveSending)))
+	require.NoError(m.t, m.g(m.to).Mover().Begin(ctx, m.record(MoveReceiving)))
 	var err error
-	m.export, err = m.g(m.from).Export(ctx, m.id)
+	m.export, err = m.g(m.from).Mover().Export(ctx, m.id)
 	require.NoError(m.t, err)
 }
 
@@ -56,7 +56,7 @@ func (m *testMove) begin() {
 func (m *testMove) copyKey() bool {
 	p, err := m.export.Next(nil, 2)
 	require.NoError(m.t, err)
-	require.NoError(m.t, m.g(m.to).ReceivePage(ctx, m.id, uint64(len(m.pages)), p.Pairs))
+	require.NoError(m.t, m.g(m.to).Mover().ReceivePage(ctx, m.id, uint64(len(m.pages)), p.Pairs))
 	m.pages = append(m.pages, p.Pairs)
 	return p.CaughtUp
 }
@@ -68,10 +68,10 @@ func (m *testMove) finish() {
 		done = m.copyKey()
 	}
 	m.closeExport()
-	require.NoError(m.t, m.g(m.to).InstallMove(ctx, m.id, m.oracle.now(), uint64(len(m.pages)), summary))
-	require.NoError(m.t, m.g(m.to).ActivateMove(ctx, m.id))
-	require.NoError(m.t, m.g(m.to).EndMove(ctx, m.id, true, 0))
-	require.NoError(m.t, m.g(m.from).EndMove(ctx, m.id, false, m.oracle.now()))
+	require.NoError(m.t, m.g(m.to).Mover().Install(ctx, m.id, m.oracle.now(), uint64(len(m.pages)), summary))
+	require.NoError(m.t, m.g(m.to).Mover().Activate(ctx, m.id))
+	require.NoError(m.t, m.g(m.to).Mover().End(ctx, m.id, true, 0))
+	require.NoError(m.t, m.g(m.from).Mover().End(ctx, m.id, false, m.oracle.now()))
 }
 
 func (m *testMove) collect(group int) {
@@ -123,7 +123,7 @@ func testMoveWaitsForPrepared(t *testing.T) {
 	defer cancel()
 	_, err := m.export.CloseShards(brief)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	_, err = m.g(1).Decide(ctx, txn, 0, true)
+	_, err = m.g(1).Committer().Decide(ctx, txn, 0, true)
 	require.NoError(t, err)
 	m.finish()
 	require.Equal(t, "1", m.moved())
@@ -136,7 +136,7 @@ func testMoveClosesShards(t *testing.T) {
 	m := newTestMove(t)
 	m.begin()
 	lock := &LockRequest{Txn: m.ids.Next(), Strength: Update, Keys: set(sh(1, 0), m.oracle.now(), write{kind: mvcc.Lock, key: "a"})}
-	_, _, err := m.g(1).Lock(ctx, lock, nil)
+	_, _, err := m.g(1).Locks().Lock(ctx, lock, nil)
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
@@ -146,9 +146,9 @@ func testMoveClosesShards(t *testing.T) {
 	eventually(t, "the commit waits", func() bool { return len(m.RowWaits()) > 0 })
 	_, err = m.export.CloseShards(ctx)
 	require.NoError(t, err)
-	m.g(1).Unlock(lock.Txn, 0)
+	m.g(1).Locks().Unlock(lock.Txn, 0)
 	require.ErrorIs(t, <-done, ErrMoving)
-	_, _, err = m.g(1).Lock(ctx, lock, nil)
+	_, _, err = m.g(1).Locks().Lock(ctx, lock, nil)
 	require.ErrorIs(t, err, ErrMoving)
 }
 
@@ -159,12 +159,12 @@ func TestMoveIgnoresLateSteps(t *testing.T) {
 	m.mustCommit(1, insert("a", "first"), blind("a", "second"))
 	m.copyKey()
 	m.copyKey()
-	require.NoError(t, m.g(2).ReceivePage(ctx, m.id, 0, m.pages[0]))
-	require.ErrorIs(t, m.g(2).ReceivePage(ctx, m.id, 2, []byte{1, 2, 0}), ErrMoveStep)
+	require.NoError(t, m.g(2).Mover().ReceivePage(ctx, m.id, 0, m.pages[0]))
+	require.ErrorIs(t, m.g(2).Mover().ReceivePage(ctx, m.id, 2, []byte{1, 2, 0}), ErrMoveStep)
 	m.openShards(0, 2)
 	m.finish()
-	require.ErrorIs(t, m.g(1).BeginMove(ctx, m.record(MoveSending)), ErrMoveStep)
-	require.NoError(t, m.g(2).EndMove(ctx, m.id, false, 0))
+	require.ErrorIs(t, m.g(1).Mover().Begin(ctx, m.record(MoveSending)), ErrMoveStep)
+	require.NoError(t, m.g(2).Mover().End(ctx, m.id, false, 0))
 	require.Len(t, m.g(2).Shards(1), 1)
 	require.Equal(t, "second", m.moved())
 }

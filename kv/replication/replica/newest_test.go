@@ -53,7 +53,7 @@ func TestNewest(t *testing.T) {
 			for c, ws := range pieces {
 				require.NoError(t, g.Stage(ctx, txn, uint32(c), set(shard, at, ws...)))
 			}
-			_, err := g.Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: at, Staged: 2}})
+			_, err := g.Committer().Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: at, Staged: 2}})
 			require.NoError(t, err)
 		case 4: // a new row, if there is none
 			_, err := n.commit(1, 0, insert(k, "new"))
@@ -66,12 +66,12 @@ func TestNewest(t *testing.T) {
 			txn := n.ids.Next()
 			require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 2, update("other", "1")))
 			require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, w))
-			o, err := n.g(2).Decide(ctx, txn, 0, true)
+			o, err := n.g(2).Committer().Decide(ctx, txn, 0, true)
 			require.NoError(t, err)
 			late()
 			late = func() {
-				require.NoError(t, g.Resolve(ctx, txn, o))
-				require.NoError(t, n.g(2).Resolve(ctx, txn, o))
+				require.NoError(t, g.Committer().Resolve(ctx, txn, o))
+				require.NoError(t, n.g(2).Committer().Resolve(ctx, txn, o))
 			}
 		case 2:
 			if i%10 == 0 {
@@ -109,7 +109,7 @@ func TestNewestOfPieces(t *testing.T) {
 	for i, ws := range [][]write{{update("a", "1"), remove("b")}, {update("a", "2"), update("b", "2"), load}} {
 		require.NoError(t, n.g(1).Stage(ctx, txn, uint32(i), set(sh(1, 0), at, ws...)))
 	}
-	_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: at, Staged: 2}})
+	_, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: at, Staged: 2}})
 	require.NoError(t, err)
 	require.Equal(t, "2", n.lookUp(n.oracle.now(), "a", rowstore.One))
 	_, err = n.commit(1, 0, insert("b", "3"))

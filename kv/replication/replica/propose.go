@@ -15,12 +15,12 @@ const bulkBytes, bulkBudgetBytes = 64 << 10, 4<<20 + 64<<10
 
 // admitBulk waits until a request of so many bytes may be proposed. The caller calls done after
 // its entry has been applied.
-func (g *Group) admitBulk(ctx context.Context, bytes int) (done func(), err error) {
+func (cm *Committer) admitBulk(ctx context.Context, bytes int) (done func(), err error) {
 	if bytes <= bulkBytes {
 		return func() {}, nil
 	}
 	n := min(int64(bytes), bulkBudgetBytes)
-	return func() { g.bulkBudget.Release(n) }, g.bulkBudget.Acquire(ctx, n)
+	return func() { cm.bulkBudget.Release(n) }, cm.bulkBudget.Acquire(ctx, n)
 }
 
 // cost is what a proposal takes of the budget.
@@ -32,7 +32,7 @@ func cost(bytes int) int64 { return min(budgetBytes, int64(bytes)+256) }
 func (l *leader) propose(ctx context.Context, cmd command, size int, encode func([]byte) []byte, done func(*result)) error {
 	p, err := l.newProposal(ctx, cmd, size, encode, done)
 	if err == nil {
-		l.g.driveProposal(p)
+		l.g.committer.driveProposal(p)
 	}
 	return err
 }
@@ -46,17 +46,17 @@ func (l *leader) newProposal(ctx context.Context, cmd command, size int, encode 
 		return nil, ErrTooLarge
 	}
 	n := cost(len(p.data))
-	if err := g.budget.Acquire(ctx, n); err != nil {
+	if err := g.committer.budget.Acquire(ctx, n); err != nil {
 		return nil, err
 	}
 	p.done = func(r *result) {
-		g.budget.Release(n)
+		g.committer.budget.Release(n)
 		done(r)
 	}
 	g.m.mu.Lock()
 	if !l.alive() {
 		g.m.mu.Unlock()
-		g.budget.Release(n)
+		g.committer.budget.Release(n)
 		return nil, g.h.closedOr(ErrNotLeader)
 	}
 	l.proposals[p.number] = p
@@ -64,15 +64,15 @@ func (l *leader) newProposal(ctx context.Context, cmd command, size int, encode 
 	return p, nil
 }
 
-func (g *Group) driveProposal(p *proposal) {
-	g.drive(func(in *letters) { in.props = append(in.props, p) })
+func (cm *Committer) driveProposal(p *proposal) {
+	cm.g.driver.drive(func(in *letters) { in.props = append(in.props, p) })
 }
 
 // submit proposes an entry and waits until it is applied. An error that is not the
 // refusal of the command, in the result, wraps ErrUnknown when the entry may still
 // be applied.
 func (l *leader) submit(ctx context.Context, cmd command, size int, encode func([]byte) []byte) (*result, error) {
-	done, err := l.g.admitBulk(ctx, size)
+	done, err := l.g.committer.admitBulk(ctx, size)
 	if err != nil {
 		return nil, err
 	}
@@ -97,25 +97,27 @@ func (l *leader) submit(ctx context.Context, cmd command, size int, encode func(
 }
 
 // applied finds the proposal of an entry that was applied; mu is held.
-func (g *Group) applied(r *result) {
-	if l := g.leader; l != nil && l.term == r.term {
+func (cm *Committer) applied(r *result) {
+	// The proposals of an earlier term were answered when it ended.
+	if l := cm.g.leader; l != nil && l.term == r.term {
 		if p := l.proposals[r.number]; p != nil {
-			g.finish(p, r)
+			cm.finish(p, r)
 		}
 	}
 }
 
 // finishProposal refuses a proposal that did not get into the log.
-func (g *Group) finishProposal(p *proposal, err error) {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+func (cm *Committer) finishProposal(p *proposal, err error) {
+	cm.g.m.mu.Lock()
+	defer cm.g.m.mu.Unlock()
+	// The end of its term may have finished it already.
 	if p.l.proposals[p.number] == p {
-		g.finish(p, &result{err: err})
+		cm.finish(p, &result{err: err})
 	}
 }
 
 // finish ends a proposal; mu is held.
-func (g *Group) finish(p *proposal, r *result) {
+func (cm *Committer) finish(p *proposal, r *result) {
 	delete(p.l.proposals, p.number)
 	p.done(r)
 }

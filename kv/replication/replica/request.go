@@ -59,14 +59,14 @@ type Write struct {
 	// commit the transaction anywhere. 0: this call is the only attempt there will
 	// ever be in this group, so that no record of an earlier one can be missed.
 	AttemptTS schema.Timestamp
-	// LockTerm is the term of the locks that Group.Lock gave the transaction here, 0 if
+	// LockTerm is the term of the locks that Locks.Lock gave the transaction here, 0 if
 	// it has none. A provisional statement names the term in which it has read.
 	LockTerm uint64
 	// Session waits for locks, LockTimeout bounds the wait for each; 0 is for ever.
 	Session     SessionID
 	LockTimeout time.Duration
 	// Again: the caller runs the transaction anew after a conflict, so that it need not
-	// wait for keys that others have locked by Group.Lock: it gets ErrLocked.
+	// wait for keys that others have locked by Locks.Lock: it gets ErrLocked.
 	Again bool
 	// Staged counts the chunks 0, 1, … that Stage has stored before.
 	Staged uint32

@@ -47,7 +47,7 @@ func (g *Group) Standing(ctx context.Context) (Standing, error) {
 	}
 	g.m.mu.Unlock()
 	done := make(chan error, 1)
-	g.post(func(in *letters) {
+	g.driver.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
 			term, err := g.log.Term(g.log.Last())
 			s.LastTerm, s.Last = term, g.log.Last()
@@ -74,7 +74,7 @@ type Contents interface {
 
 // Corrections make up for entries that a rescued replica has missed. They take effect in this order.
 type Corrections struct {
-	// EndMoves end as by Group.EndMove, with keep.
+	// EndMoves end as by Mover.End, with keep.
 	EndMoves   []schema.Timestamp
 	DropTables []schema.TableID
 	Drop       []schema.ShardID

@@ -18,7 +18,8 @@ func (s *resolvedSet) add(txn TxnID) {
 }
 
 // wasResolved reports whether the group is known to have applied a two-phase commit.
-func (g *Group) wasResolved(txn TxnID) bool {
+func (cm *Committer) wasResolved(txn TxnID) bool {
+	g := cm.g
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	_, isNewer := g.m.resolved.newer[txn]

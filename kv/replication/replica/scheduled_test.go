@@ -28,9 +28,9 @@ func (n *node) writeScheduled() (TxnID, Outcome) {
 		require.NoError(n.t, n.g(2).Stage(ctx, txn, chunk, set(sh(1, 0), ts, insert(name, "v"))))
 	}
 	request := PrepareRequest{Write: Write{Txn: txn, Staged: stepTestChunks}, Anchor: 1, Participants: []schema.GroupID{1, 2}, IsScheduled: true}
-	require.NoError(n.t, errors.Join(n.g(1).Prepare(ctx, request), n.g(2).Prepare(ctx, request)))
+	require.NoError(n.t, errors.Join(n.g(1).Committer().Prepare(ctx, request), n.g(2).Committer().Prepare(ctx, request)))
 	booked := ts + 1<<30
-	o, err := n.g(1).DecideWith(ctx, DecideRequest{Txn: txn, Commit: true, Booked: booked})
+	o, err := n.g(1).Committer().DecideWith(ctx, DecideRequest{Txn: txn, Commit: true, Booked: booked})
 	require.NoError(n.t, err)
 	require.Equal(n.t, booked, o.TS)
 	for _, group := range []int{1, 2} {
@@ -60,10 +60,10 @@ func (n *node) requireUnpublished(o Outcome) {
 	defer cancel()
 	for strength, want := range map[Strength]Locked{rowlock.KeyShare: Held, Update: Skipped} {
 		r := &LockRequest{Txn: n.ids.Next(), Strength: strength, Wait: SkipLocked, Keys: set(sh(1, 0), before, write{kind: mvcc.Lock, key: "all"})}
-		got, _, err := n.g(1).Lock(limited, r, nil)
+		got, _, err := n.g(1).Locks().Lock(limited, r, nil)
 		require.NoError(n.t, err)
 		require.Equal(n.t, []Locked{want}, got)
-		n.g(1).Unlock(r.Txn, 0)
+		n.g(1).Locks().Unlock(r.Txn, 0)
 	}
 }
 
@@ -86,7 +86,7 @@ func testScheduledCommit(t *testing.T) {
 	})()
 	impatient, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, n.g(2).Resolve(impatient, txn, o), context.DeadlineExceeded)
+	require.ErrorIs(t, n.g(2).Committer().Resolve(impatient, txn, o), context.DeadlineExceeded)
 	n.requireUnpublished(o)
 	packed, err := n.g(2).m.rests(sh(1, 0), 0)
 	require.NoError(t, err)
@@ -115,7 +115,7 @@ func TestScheduledCommitInDroppedShard(t *testing.T) {
 	require.NoError(t, n.g(2).DropShards(ctx, []schema.ShardID{sh(1, 0)}))
 	n.openShards(0, 2)
 	n.oracle.last.Store(uint64(o.TS))
-	require.NoError(t, n.g(2).Resolve(ctx, txn, o))
+	require.NoError(t, n.g(2).Committer().Resolve(ctx, txn, o))
 	stat, _ := n.g(2).Shard(sh(1, 0))
 	require.Zero(t, stat.Rows)
 }

@@ -33,7 +33,7 @@ func TestReserve(t *testing.T) {
 	require.Equal(t, int64(30), got)
 	_, err = n.commit(1, 1, insert("x", "1"))
 	require.ErrorIs(t, err, ErrShardFull)
-	require.NoError(t, g.Resolve(ctx, a, Outcome{}))
+	require.NoError(t, g.Committer().Resolve(ctx, a, Outcome{}))
 	st, _ := g.Shard(id)
 	require.Equal(t, int64(30), st.Reserved)
 	n.mustCommit(1, insert("x", "1"))
@@ -53,7 +53,7 @@ func TestReserve(t *testing.T) {
 				for r := range k {
 					ws = append(ws, insert(fmt.Sprint(i, j, r), "1"))
 				}
-				if _, err := g.Commit(ctx, CommitRequest{Write: n.write(txn, ws...)}); err != nil {
+				if _, err := g.Committer().Commit(ctx, CommitRequest{Write: n.write(txn, ws...)}); err != nil {
 					t.Error(err)
 				}
 				mu.Lock()
@@ -73,7 +73,7 @@ func TestReserve(t *testing.T) {
 	for r := range 30 {
 		ws = append(ws, insert(fmt.Sprint("second", r), "1"))
 	}
-	_, err = g.Commit(ctx, CommitRequest{Write: n.write(second, ws...)})
+	_, err = g.Committer().Commit(ctx, CommitRequest{Write: n.write(second, ws...)})
 	require.NoError(t, err)
 	n.mustCommit(1, remove("x"))
 	st, _ = g.Shard(id)
@@ -120,7 +120,7 @@ func TestReserveDropped(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, g.DropShards(ctx, []schema.ShardID{id}))
 	n.openShards(100, 1)
-	require.NoError(t, g.Resolve(ctx, txn, Outcome{}))
+	require.NoError(t, g.Committer().Resolve(ctx, txn, Outcome{}))
 	got, err := g.Reserve(n.ids.Next(), id, 200)
 	require.NoError(t, err)
 	require.Equal(t, int64(100), got)
@@ -141,22 +141,22 @@ func TestOpenAndDrop(t *testing.T) {
 	require.NoError(t, g.OpenShards(ctx, open[7:9], 6))
 	require.Equal(t, applied, g.Info().Applied)
 	put := func(table, start int) {
-		_, err := g.Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(table, start), 1, blind("a", "1"))}})
+		_, err := g.Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(table, start), 1, blind("a", "1"))}})
 		require.NoError(t, err)
 	}
 	put(1, 0)
 	put(2, 1)
 	txn := n.ids.Next()
-	require.NoError(t, g.Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, WriteSet: set(sh(1, 2), 1, insert("b", "1"))}, Anchor: 1, Participants: []schema.GroupID{1, 2}}))
+	require.NoError(t, g.Committer().Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, WriteSet: set(sh(1, 2), 1, insert("b", "1"))}, Anchor: 1, Participants: []schema.GroupID{1, 2}}))
 	require.NoError(t, g.DropTable(ctx, 1))
 	require.Empty(t, g.Shards(1))
 	require.Len(t, g.Shards(2), 150)
 	require.Len(t, g.Shards(0), 150)
-	o, err := g.Decide(ctx, txn, 0, true)
+	o, err := g.Committer().Decide(ctx, txn, 0, true)
 	require.NoError(t, err)
-	require.NoError(t, g.Resolve(ctx, txn, o))
+	require.NoError(t, g.Committer().Resolve(ctx, txn, o))
 	require.Len(t, n.versions(1), 1)
-	_, err = g.Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 1, blind("a", "1"))}})
+	_, err = g.Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 1, blind("a", "1"))}})
 	require.ErrorIs(t, err, ErrShardNotOpen)
 	n.close()
 	n = openNode(t, fs, nodeOptions{groups: 2, epoch: 2, oracle: n.oracle})
@@ -180,7 +180,7 @@ func TestSpans(t *testing.T) {
 	for i := range 12 {
 		ids = append(ids, sh(1, i))
 		require.NoError(t, g.OpenShards(ctx, []ShardOpen{{ids[i], 0}}, 5))
-		ts, err := g.Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(ids[i], 1, rows...)}})
+		ts, err := g.Committer().Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(ids[i], 1, rows...)}})
 		require.NoError(t, err)
 		last = append(last, ts)
 	}
@@ -227,30 +227,30 @@ func testDropRecords(t *testing.T) {
 	n.openShards(0, 1, 2)
 	first := CommitRequest{Write: n.write(n.ids.Next(), insert("first", "1"))}
 	first.AttemptTS = n.oracle.now()
-	_, err := n.g(1).Commit(ctx, first)
+	_, err := n.g(1).Committer().Commit(ctx, first)
 	require.NoError(t, err)
 	txn, parts := n.ids.Next(), []int{1, 2}
 	for _, g := range parts {
 		require.NoError(t, n.prepare(txn, 1, parts, g, insert("two", "1")))
 	}
-	o, err := n.g(1).Decide(ctx, txn, 0, true)
+	o, err := n.g(1).Committer().Decide(ctx, txn, 0, true)
 	require.NoError(t, err)
 	aborted := n.ids.Next()
-	_, err = n.g(1).Decide(ctx, aborted, 0, false)
+	_, err = n.g(1).Committer().Decide(ctx, aborted, 0, false)
 	require.NoError(t, err)
 	for i := range 200 {
 		n.mustCommit(1, insert(fmt.Sprint(i), "1"))
 	}
 	eventually(t, "records are dropped", func() bool { return n.g(1).Info().Records <= 51 })
 	check := func() {
-		_, err := n.g(1).Commit(ctx, first)
+		_, err := n.g(1).Committer().Commit(ctx, first)
 		require.ErrorIs(t, err, ErrExpired)
 	}
 	check()
 	// The sweeper resolves what the coordinator forgot; then the record goes too.
 	eventually(t, "the commit is resolved everywhere", func() bool { return n.g(2).Info().Prepared == 0 })
 	require.Equal(t, "1", n.get(2, o.TS, "two"))
-	n.g(1).Forget(txn)
+	n.g(1).Committer().Forget(txn)
 	n.oracle.last.Add(1 << 30) // some seconds later
 	eventually(t, "two-phase records are dropped", func() bool {
 		n.g(1).m.mu.Lock()
@@ -264,7 +264,7 @@ func testDropRecords(t *testing.T) {
 	require.LessOrEqual(t, n.g(1).Info().Records, 51)
 	late := PrepareRequest{Write: n.write(txn, insert("late", "1")), Anchor: 1, Participants: []schema.GroupID{1, 2}}
 	late.AttemptTS = 5
-	require.ErrorIs(t, n.g(1).Prepare(ctx, late), ErrExpired)
+	require.ErrorIs(t, n.g(1).Committer().Prepare(ctx, late), ErrExpired)
 }
 
 // The record of a commit stays while a participant cannot be reached, however old it gets.
@@ -280,9 +280,9 @@ func testUnresolvedCommitKeepsRecord(t *testing.T) {
 	for _, g := range parts {
 		require.NoError(t, n.prepare(txn, 1, parts, g, insert("two", "1")))
 	}
-	_, err := n.g(1).Decide(ctx, txn, 0, true)
+	_, err := n.g(1).Committer().Decide(ctx, txn, 0, true)
 	require.NoError(t, err)
-	_, err = n.g(1).Decide(ctx, aborted, 0, false)
+	_, err = n.g(1).Committer().Decide(ctx, aborted, 0, false)
 	require.NoError(t, err)
 	hasRecord := func(txn TxnID) bool {
 		n.g(1).m.mu.Lock()
@@ -307,16 +307,16 @@ func testPrepareBehindFloor(t *testing.T) {
 	prepare := func(g schema.GroupID) error {
 		r := PrepareRequest{Write: n.write(late, insert("k", "2")), Anchor: 1, Participants: parts}
 		r.AttemptTS = attempt
-		return n.Group(g).Prepare(ctx, r)
+		return n.Group(g).Committer().Prepare(ctx, r)
 	}
 	require.NoError(t, prepare(2))
 	waiter := make(chan error, 1)
 	go func() { waiter <- prepare(1) }()
 	eventually(t, "it waits", func() bool { return n.waiting(1) == 1 })
-	_, err := n.g(1).Decide(ctx, n.ids.Next(), 0, false) // a record to drop
+	_, err := n.g(1).Committer().Decide(ctx, n.ids.Next(), 0, false) // a record to drop
 	require.NoError(t, err)
 	eventually(t, "the other group hears of an abort", func() bool { return n.g(2).Info().Prepared == 0 })
-	_, err = n.g(1).Decide(ctx, holder, 0, false)
+	_, err = n.g(1).Committer().Decide(ctx, holder, 0, false)
 	require.NoError(t, err)
 	require.ErrorIs(t, <-waiter, ErrExpired)
 }
@@ -329,13 +329,13 @@ func TestClosed(t *testing.T) {
 	g := n.g(1)
 	txn := n.ids.Next()
 	_, commitErr := n.commit(1, 1, insert("a", "1"))
-	_, decideErr := g.Decide(ctx, txn, 0, true)
-	_, _, statusErr := g.Status(ctx, txn, 0)
+	_, decideErr := g.Committer().Decide(ctx, txn, 0, true)
+	_, _, statusErr := g.Committer().Status(ctx, txn, 0)
 	_, reserveErr := g.Reserve(txn, sh(1, 0), 1)
 	_, leadErr := g.Lead(ctx)
 	for i, err := range []error{
 		commitErr, decideErr, statusErr, reserveErr, leadErr,
-		n.prepare(txn, 1, []int{1}, 1, insert("a", "1")), g.Resolve(ctx, txn, Outcome{}), g.Stage(ctx, txn, 0, nil),
+		n.prepare(txn, 1, []int{1}, 1, insert("a", "1")), g.Committer().Resolve(ctx, txn, Outcome{}), g.Stage(ctx, txn, 0, nil),
 		g.ReadBarrier(ctx, 1), g.OpenShards(ctx, []ShardOpen{{sh(1, 5), 0}}, 1), g.DropTable(ctx, 1), g.RaiseBound(ctx, 1, 1), g.Confirm(ctx, 2),
 	} {
 		require.True(t, errors.Is(err, ErrClosed), "%d: %v", i, err)

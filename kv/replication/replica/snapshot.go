@@ -48,8 +48,8 @@ var errSnapshotRefused = errors.New("replica: snapshot refused")
 
 // snapshotOf returns what raft must know of the group's state in a reader: its index, the
 // term of that entry and the members by then.
-func (g *Group) snapshotOf(r store.Reader) (*pb.SnapshotMetadata, error) {
-	v, err := getCopy(r, keys.Applied(g.id))
+func (d *driver) snapshotOf(r store.Reader) (*pb.SnapshotMetadata, error) {
+	v, err := getCopy(r, keys.Applied(d.g.id))
 	if err != nil {
 		return nil, fmt.Errorf("applied state: %w", err)
 	}
@@ -57,8 +57,8 @@ func (g *Group) snapshotOf(r store.Reader) (*pb.SnapshotMetadata, error) {
 	if err := takeUint64s(v, &index, &term); err != nil {
 		return nil, err
 	}
-	members := g.log.Boot
-	switch v, err = getCopy(r, keys.AppendEnd(keys.AppendPrefix(nil, g.id, kindMembers))); {
+	members := d.g.log.Boot
+	switch v, err = getCopy(r, keys.AppendEnd(keys.AppendPrefix(nil, d.g.id, kindMembers))); {
 	case err == nil:
 		if _, members, err = raftlog.DecodeMembers(v); err != nil {
 			return nil, err
@@ -81,17 +81,18 @@ func (h *Host) sendState(g *Group, m *pb.Message) (time.Duration, error) {
 	began := time.Now()
 	s := h.opts.Data.Mark().NewSnapshot(func(id schema.GroupID) bool { return id == g.id })
 	defer s.Close()
-	meta, err := g.snapshotOf(s)
+	meta, err := g.driver.snapshotOf(s)
 	if err != nil {
 		return 0, err
 	}
 	m = proto.Clone(m).(*pb.Message)
 	m.Snapshot = &pb.Snapshot{Metadata: meta}
-	err = h.opts.Transport.SendSnapshot(g.ctx, g.id, m, func(w io.Writer) error { return g.writeState(w, s) })
+	err = h.opts.Transport.SendSnapshot(g.ctx, g.id, m, func(w io.Writer) error { return g.driver.writeState(w, s) })
 	return time.Since(began), err
 }
 
-func (g *Group) writeState(w io.Writer, s store.Reader) (err error) {
+func (d *driver) writeState(w io.Writer, s store.Reader) (err error) {
+	g := d.g
 	from, to := keys.GroupBounds(g.id)
 	it, err := s.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
@@ -133,14 +134,17 @@ func (g *Group) writeState(w io.Writer, s store.Reader) (err error) {
 			return err
 		}
 	}
+	// The empty block marks the end, so that the receiver can tell a stream that was cut short.
 	return flush()
 }
 
 // install replaces the state by an incoming snapshot's. The applier calls it, after all
 // entries that came before.
-func (g *Group) install(m *pb.Message) error {
-	s := g.incoming
+func (d *driver) install(m *pb.Message) error {
+	g := d.g
+	s := d.incoming
 	meta := m.GetSnapshot().GetMetadata()
+	// The note lets Open finish the job after a crash, when the data may be ahead of the log.
 	if err := g.log.BeginInstall(meta); err != nil {
 		return err
 	}
@@ -158,21 +162,23 @@ func (g *Group) install(m *pb.Message) error {
 		return fmt.Errorf("snapshot of index %d has the state of %d", meta.GetIndex(), g.m.applied)
 	}
 	g.setSole(meta.GetConfState())
-	g.post(func(in *letters) { in.installed = true })
+	// Only the worker may restart the log.
+	d.post(func(in *letters) { in.installed = true })
 	return nil
 }
 
 // offer gives raft a snapshot that has arrived. If raft takes it, takeReady has found it
 // afterwards.
-func (g *Group) offer(t *turn, s *incoming) error {
-	if g.incoming != nil {
+func (d *driver) offer(t *turn, s *incoming) error {
+	if d.incoming != nil {
 		return s.refuse()
 	}
-	g.incoming = s
-	_ = g.raft.Step(s.m)
-	g.takeReadies(t)
-	if len(g.held) == 0 {
-		g.incoming = nil
+	d.incoming = s
+	// Step does not say whether Raft takes the snapshot. If it does, it asks for a write, which takeReady holds.
+	_ = d.raft.Step(s.m)
+	d.takeReadies(t)
+	if len(d.held) == 0 {
+		d.incoming = nil
 		return s.refuse()
 	}
 	return nil
@@ -184,17 +190,17 @@ func (s *incoming) refuse() error {
 	return err
 }
 
-// goOn begins the log behind a snapshot that is installed, and writes what raft wanted
+// resumeAfterSnapshot begins the log behind a snapshot that is installed, and writes what raft wanted
 // written since.
-func (g *Group) goOn(t *turn) {
-	held := g.held
-	g.held = nil
-	g.log.Reset(&t.batch, held[0].GetSnapshot().GetMetadata())
+func (d *driver) resumeAfterSnapshot(t *turn) {
+	held := d.held
+	d.held = nil
+	d.g.log.Reset(&t.batch, held[0].GetSnapshot().GetMetadata())
 	for _, m := range held {
-		g.write(t, m)
+		d.write(t, m)
 	}
-	g.incoming.done <- nil
-	g.incoming = nil
+	d.incoming.done <- nil
+	d.incoming = nil
 }
 
 // incoming is a snapshot that has arrived here.
@@ -220,10 +226,10 @@ func (h *Host) ReceiveSnapshot(ctx context.Context, gid schema.GroupID, m *Messa
 		return ErrClosed
 	}
 	s := &incoming{m: m, files: h.opts.Data.NewImport(), done: make(chan error, 1)}
-	if err := g.readState(r, s.files); err != nil {
+	if err := g.driver.readState(r, s.files); err != nil {
 		return errors.Join(err, s.files.Drop())
 	}
-	g.post(func(in *letters) { in.snapshots = append(in.snapshots, s) })
+	g.driver.post(func(in *letters) { in.snapshots = append(in.snapshots, s) })
 	select {
 	case err := <-s.done:
 		return err
@@ -239,7 +245,8 @@ func (h *Host) ReceiveSnapshot(ctx context.Context, gid schema.GroupID, m *Messa
 }
 
 // readState reads the stream of writeState into files.
-func (g *Group) readState(r io.Reader, files *store.Import) error {
+func (d *driver) readState(r io.Reader, files *store.Import) error {
+	g := d.g
 	from, to := keys.GroupBounds(g.id)
 	sum := xxhash.New()
 	var header [blockHeader]byte
@@ -281,6 +288,7 @@ func (g *Group) readState(r io.Reader, files *store.Import) error {
 			if p.err != nil {
 				return p.err
 			}
+			// Such a key would overwrite the data of another group.
 			if bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0 {
 				return fmt.Errorf("replica: snapshot of group %d has key %x", g.id, key)
 			}

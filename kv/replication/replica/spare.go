@@ -43,42 +43,37 @@ func (s *spareAppends) canWait(m *pb.Message, voters []uint64) bool {
 }
 
 // sendAppend sends an append now or soon. Each follower gets its appends in order.
-func (g *Group) sendAppend(m *pb.Message) {
-	s := &g.spare
-	canWait := s.canWait(m, g.stableVoters())
-	g.w.syncer.yields.Store(true)
+func (d *driver) sendAppend(m *pb.Message) {
+	s := &d.spare
+	canWait := s.canWait(m, d.g.Voters())
+	d.w.syncer.yields.Store(true)
 	switch h := s.held; {
 	case h == nil:
+		// The message continues the held one, so both become one.
 	case h.GetTo() == m.GetTo() && h.GetTerm() == m.GetTerm() && h.GetIndex()+uint64(len(h.Entries)) == m.GetIndex() && brief(m, briefBytes):
 		if h.Entries, h.Commit = slices.Concat(h.Entries, m.Entries), m.Commit; !canWait {
-			g.sendHeld()
+			d.sendHeld()
 		}
 		return
+		// The message must not overtake the held one, and only one can be held.
 	case h.GetTo() == m.GetTo() || canWait:
-		g.sendHeld()
+		d.sendHeld()
 	}
 	if !canWait {
-		g.send(m)
+		d.send(m)
 		return
 	}
 	s.held = m
+	// The timer runs on another goroutine, and the held message belongs to the worker.
 	s.timer = time.AfterFunc(maxSpareDelay, func() {
-		g.post(func(in *letters) { in.calls = append(in.calls, g.sendHeld) })
+		d.post(func(in *letters) { in.calls = append(in.calls, d.sendHeld) })
 	})
 }
 
-func (g *Group) sendHeld() {
-	if s := &g.spare; s.held != nil {
+func (d *driver) sendHeld() {
+	if s := &d.spare; s.held != nil {
 		s.timer.Stop()
-		g.send(s.held)
+		d.send(s.held)
 		s.held = nil
 	}
-}
-
-// stableVoters returns the voters, or nil while they change.
-func (g *Group) stableVoters() []uint64 {
-	if voters := g.voters.Load(); voters != nil {
-		return *voters
-	}
-	return nil
 }

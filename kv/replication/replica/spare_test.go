@@ -34,7 +34,9 @@ func TestSlowerFollowerGetsBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sent := &appendRecorder{t: t, last: map[uint64]uint64{}, messages: map[uint64]uint64{}}
 		h := &Host{opts: Options{Transport: sent}}
-		g := &Group{h: h, w: newWorker(h), log: &raftlog.Log{}}
+		g := &Group{h: h, log: &raftlog.Log{}}
+		g.driver.init(g)
+		g.driver.w = newWorker(h)
 		g.voters.Store(&[]uint64{1, 2, 3})
 		var last uint64
 		propose := func(commits byte) {
@@ -43,13 +45,13 @@ func TestSlowerFollowerGetsBatches(t *testing.T) {
 				data = appendCommitItem(data, &commitItem{})
 			}
 			for _, to := range []uint64{2, 3} {
-				g.sendAppend(&pb.Message{Type: pb.MsgApp.Enum(), To: &to, Index: new(last), Entries: []*pb.Entry{{Index: new(last + 1), Data: data}}})
+				g.driver.sendAppend(&pb.Message{Type: pb.MsgApp.Enum(), To: &to, Index: new(last), Entries: []*pb.Entry{{Index: new(last + 1), Data: data}}})
 			}
 			last++
 		}
 		acknowledge := func(from uint64) {
 			require.Equal(t, last, sent.last[from], "the follower lacks the entry")
-			g.spare.received(&pb.Message{Type: pb.MsgAppResp.Enum(), From: &from, Index: new(last)}, g.stableVoters())
+			g.driver.spare.received(&pb.Message{Type: pb.MsgAppResp.Enum(), From: &from, Index: new(last)}, g.Voters())
 		}
 
 		for range 2*raceEvery + 1 {
@@ -63,7 +65,7 @@ func TestSlowerFollowerGetsBatches(t *testing.T) {
 		propose(minDelayClients)
 		require.Equal(t, last-1, sent.last[3])
 		time.Sleep(2 * maxSpareDelay)
-		for _, call := range g.in.take().calls {
+		for _, call := range g.driver.in.take().calls {
 			call()
 		}
 		acknowledge(3)

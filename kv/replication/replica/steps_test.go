@@ -21,8 +21,8 @@ func (n *node) decideLarge() (TxnID, Outcome) {
 		require.NoError(n.t, n.g(1).Stage(ctx, txn, chunk, set(sh(1, 0), ts, insert(name, "v"), update("all", name))))
 	}
 	request := PrepareRequest{Write: Write{Txn: txn, Staged: stepTestChunks}, Anchor: 1, Participants: []schema.GroupID{1}}
-	require.NoError(n.t, n.g(1).Prepare(ctx, request))
-	o, err := n.g(1).Decide(ctx, txn, 0, true)
+	require.NoError(n.t, n.g(1).Committer().Prepare(ctx, request))
+	o, err := n.g(1).Committer().Decide(ctx, txn, 0, true)
 	require.NoError(n.t, err)
 	return txn, o
 }
@@ -42,7 +42,7 @@ func TestLargeCommitTakesAnEntryForEachChunk(t *testing.T) {
 	defer n.close()
 	txn, o := n.decideLarge()
 	before := n.g(1).Info().Applied
-	require.NoError(t, n.g(1).Resolve(ctx, txn, o))
+	require.NoError(t, n.g(1).Committer().Resolve(ctx, txn, o))
 	require.EqualValues(t, stepTestChunks+1, n.g(1).Info().Applied-before)
 	n.requireLargeIsWhole(o, 0)
 }

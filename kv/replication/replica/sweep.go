@@ -38,7 +38,7 @@ func (h *Host) sweep(ctx context.Context) error {
 			continue
 		}
 		all.Go(func() error {
-			if err := g.sweep(ctx); err != nil && !errors.Is(err, ErrNotLeader) {
+			if err := g.committer.sweep(ctx); err != nil && !errors.Is(err, ErrNotLeader) {
 				return fmt.Errorf("group %d: %w", g.id, err)
 			}
 			return nil
@@ -57,35 +57,38 @@ type findings struct {
 	commits map[TxnID]*decision
 }
 
-func (g *Group) sweep(ctx context.Context) error {
-	l, f := g.find()
+func (cm *Committer) sweep(ctx context.Context) error {
+	l, f := cm.find()
 	if l == nil {
 		return nil
 	}
 	abandoned := f.dead
+	// A live node is asked only about transactions that have lasted from one sweep to the next.
 	if len(f.old) > 0 {
-		abandoned = append(abandoned, g.h.opts.Ended(ctx, f.old)...)
+		abandoned = append(abandoned, cm.g.h.opts.Ended(ctx, f.old)...)
 	}
+	// All locks go first, because finishing a transaction may wait for other nodes.
 	for _, txn := range abandoned {
-		g.Unlock(txn, 0)
+		cm.g.Locks().Unlock(txn, 0)
 	}
 	var errs []error
 	for _, txn := range abandoned {
-		errs = append(errs, g.finishAbandoned(ctx, txn))
+		errs = append(errs, cm.finishAbandoned(ctx, txn))
 	}
 	for _, txn := range f.old {
-		if p := f.preps[txn]; p != nil && g.isPrepared(txn) { // it may have been decided
+		if p := f.preps[txn]; p != nil && cm.isPrepared(txn) { // it may have been decided
 			errs = append(errs, l.push(ctx, p, 1<<64-1, false))
 		}
 	}
 	for txn, d := range f.commits {
-		errs = append(errs, g.finishCommit(ctx, txn, d))
+		errs = append(errs, cm.finishCommit(ctx, txn, d))
 	}
 	return errors.Join(append(errs, l.dropOld(ctx))...)
 }
 
 // finishAbandoned ends a transaction for which no coordinator will ever ask again.
-func (g *Group) finishAbandoned(ctx context.Context, txn TxnID) error {
+func (cm *Committer) finishAbandoned(ctx context.Context, txn TxnID) error {
+	g := cm.g
 	g.m.mu.Lock()
 	p := g.m.preps[txn]
 	busy := g.leader == nil || g.leader.active[txn] != nil
@@ -95,7 +98,7 @@ func (g *Group) finishAbandoned(ctx context.Context, txn TxnID) error {
 		return nil // a delayed request is running; the next sweep sees what it leaves
 	case p == nil:
 		// No entry of it can commit any more: its chunks will be missing.
-		return g.Resolve(ctx, txn, Outcome{})
+		return cm.Resolve(ctx, txn, Outcome{})
 	}
 	anchor := g.h.participant(p.anchor)
 	if anchor == nil {
@@ -105,14 +108,16 @@ func (g *Group) finishAbandoned(ctx context.Context, txn TxnID) error {
 	if err != nil {
 		return err
 	}
+	// The first decision stands (I3), so the outcome may differ from what is asked for.
 	o, err := anchor.Decide(ctx, txn, p.attemptTS, commit)
 	if err != nil {
 		return err
 	}
-	return g.Resolve(ctx, txn, o)
+	return cm.Resolve(ctx, txn, o)
 }
 
-func (g *Group) find() (*leader, *findings) {
+func (cm *Committer) find() (*leader, *findings) {
+	g := cm.g
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	l := g.leader
@@ -148,9 +153,9 @@ func (g *Group) find() (*leader, *findings) {
 }
 
 // finishCommit makes sure that all participants have resolved a commit.
-func (g *Group) finishCommit(ctx context.Context, txn TxnID, d *decision) error {
+func (cm *Committer) finishCommit(ctx context.Context, txn TxnID, d *decision) error {
 	for _, id := range d.participants {
-		p := g.h.participant(id)
+		p := cm.g.h.participant(id)
 		if p == nil {
 			return nil // on another node: later
 		}
@@ -158,7 +163,8 @@ func (g *Group) finishCommit(ctx context.Context, txn TxnID, d *decision) error 
 			return err
 		}
 	}
-	g.Forget(txn)
+	// Only now may the record go: a participant that finds none takes the transaction for aborted.
+	cm.Forget(txn)
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 // answer has the messages that a group's Raft wants sent once the log is durable up to a position.
 // Most of them go back to the group itself.
 type answer struct {
-	g     *Group
+	d     *driver
 	msgs  []*pb.Message
 	after wal.Position
 }
@@ -118,20 +118,20 @@ func (s *syncer) serve(applyBytes int) {
 	var driven *Group
 	oneGroup := true
 	for _, a := range answers {
-		oneGroup = oneGroup && a.g == answers[0].g
+		oneGroup = oneGroup && a.d == answers[0].d
 	}
 	for _, a := range answers {
 		if err := s.h.opts.Log.Sync(a.after); err != nil {
 			s.h.fatal(fmt.Errorf("sync the log: %w", err))
 			break // every later sync fails too, so nothing more is ever answered
 		}
-		own := a.g.sendToOthers(a.msgs)
+		own := a.d.sendToOthers(a.msgs)
 		switch add := func(in *letters) { in.msgs = append(in.msgs, own...) }; {
 		case len(own) == 0:
 		case !oneGroup:
-			a.g.post(add)
-		case a.g.takeTurn(add, true):
-			driven = a.g
+			a.d.post(add)
+		case a.d.takeTurn(add, true):
+			driven = a.d.g
 		}
 	}
 	clear(answers)
@@ -143,13 +143,13 @@ func (s *syncer) serve(applyBytes int) {
 }
 
 // sendToOthers sends the messages for other replicas, and returns those for this one.
-func (g *Group) sendToOthers(msgs []*pb.Message) (own []*pb.Message) {
+func (d *driver) sendToOthers(msgs []*pb.Message) (own []*pb.Message) {
 	own = msgs[:0]
 	for _, m := range msgs {
-		if m.GetTo() == g.log.Replica {
+		if m.GetTo() == d.g.log.Replica {
 			own = append(own, m)
 		} else {
-			g.send(m)
+			d.send(m)
 		}
 	}
 	return own

@@ -36,7 +36,7 @@ func TestCallerSyncs(t *testing.T) {
 		var byCaller atomic.Int32
 		disk := store.NewCrashableMem()
 		n := openNode(t, store.Intercept(disk, func(op store.DiskOperation, _ string) error {
-			if op == store.DiskSync && bytes.Contains(debug.Stack(), []byte("(*Group).Commit(")) {
+			if op == store.DiskSync && bytes.Contains(debug.Stack(), []byte("(*Committer).Commit(")) {
 				byCaller.Add(1)
 			}
 			return nil
@@ -47,7 +47,7 @@ func TestCallerSyncs(t *testing.T) {
 		synctest.Wait()
 		limited, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := n.g(1).Commit(limited, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
+		_, err := n.g(1).Committer().Commit(limited, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
 		require.NoError(t, err)
 		require.EqualValues(t, 1, byCaller.Load())
 

@@ -49,7 +49,7 @@ func Urgent(m *Message) bool {
 	return false
 }
 
-var _ Participant = (*Group)(nil)
+var _ Participant = (*Committer)(nil)
 
 // participant returns a group wherever it is led, nil if it cannot be reached.
 func (h *Host) participant(id schema.GroupID) Participant {
@@ -57,7 +57,7 @@ func (h *Host) participant(id schema.GroupID) Participant {
 		return h.opts.Participant(id)
 	}
 	if g := h.Group(id); g != nil {
-		return g
+		return &g.committer
 	}
 	return nil
 }
@@ -91,12 +91,12 @@ func (h *Host) receive(gid schema.GroupID, m *Message, mayRun bool) {
 	}
 	switch {
 	case !mayRun:
-		g.post(add)
+		g.driver.post(add)
 	case len(m.Entries) > 0:
 		// The leader waits for the sync of these entries. The applier can take the earlier ones meanwhile.
-		g.takeTurn(add, false)
+		g.driver.takeTurn(add, false)
 	default:
-		g.drive(add)
+		g.driver.drive(add)
 	}
 }
 
@@ -108,18 +108,21 @@ func (g *Group) SetSilent(silent bool) { g.silent.Store(silent) }
 func (g *Group) Silent() bool { return g.silent.Load() }
 
 // send passes a message on to where it belongs.
-func (g *Group) send(m *Message) {
-	g.reportAppendOnly(m)
+func (d *driver) send(m *Message) {
+	g := d.g
+	d.reportAppendOnly(m)
 	g.reportPressure(m)
 	switch {
 	case m.GetTo() == g.log.Replica:
-		g.postMessage(m)
+		d.postMessage(m)
 	case g.h.opts.Transport == nil:
+		// A snapshot takes long, and the worker serves other groups too.
 	case m.GetType() == pb.MsgSnap:
-		g.h.wg.Go(func() { g.sendSnapshot(m) })
+		g.h.wg.Go(func() { d.sendSnapshot(m) })
 	case g.silent.Load():
+		// When Raft hears of the loss, it probes the replica instead of streaming entries to it.
 	case !g.h.opts.Transport.Send(g.id, m):
-		g.post(func(in *letters) {
+		d.post(func(in *letters) {
 			if !slices.Contains(in.unreachable, m.GetTo()) {
 				in.unreachable = append(in.unreachable, m.GetTo())
 			}
@@ -129,20 +132,22 @@ func (g *Group) send(m *Message) {
 
 // sendSnapshot sends the present state for the one that raft has named, which is older,
 // and tells raft how it went.
-func (g *Group) sendSnapshot(m *Message) {
+func (d *driver) sendSnapshot(m *Message) {
+	g := d.g
 	to := m.GetTo()
 	took, err := g.h.sendState(g, m)
 	if err != nil && g.ctx.Err() == nil {
 		g.h.logger.Warn("failed to send a snapshot", slog.Uint64("group", uint64(g.id)), slog.Uint64("to", to), slog.Any("error", err))
-		g.snapshotFailed(to, err, took)
+		d.snapshotFailed(to, err, took)
 	}
-	g.post(func(in *letters) {
+	// Raft sends that replica no entries until it hears the result.
+	d.post(func(in *letters) {
 		in.calls = append(in.calls, func() {
 			status := raft.SnapshotFinish
 			if err != nil {
 				status = raft.SnapshotFailure
 			}
-			g.raft.ReportSnapshot(to, status)
+			d.raft.ReportSnapshot(to, status)
 		})
 	})
 }
@@ -152,13 +157,14 @@ const snapshotPause = 300
 
 // snapshotFailed returns when raft may try again, which it does at once: after a few times as long as the attempt took. If
 // that has met damaged rows, another node gets to lead, whose replica may be sound; once, for it may not.
-func (g *Group) snapshotFailed(to uint64, err error, took time.Duration) {
+func (d *driver) snapshotFailed(to uint64, err error, took time.Duration) {
+	g := d.g
 	h, most := g.h, snapshotPause*g.h.opts.Tick
-	if heir := g.successor(); store.Damage(err) != nil && heir != 0 && heir != to && g.resigned.CompareAndSwap(false, true) {
+	if heir := g.successor(); store.Damage(err) != nil && heir != 0 && heir != to && d.resigned.CompareAndSwap(false, true) {
 		ctx, cancel := context.WithTimeout(h.ctx, most)
 		defer cancel()
 		if err := g.Transfer(ctx, heir); err != nil || g.Serving() != 0 { // nobody has taken over
-			g.resigned.Store(false)
+			d.resigned.Store(false)
 		}
 	}
 	select {

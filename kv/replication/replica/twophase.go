@@ -14,7 +14,8 @@ import (
 // they can be committed later, come what may. Repeating it is harmless. After an
 // error other than one that wraps ErrUnknown nothing is prepared; staged chunks wait
 // for Resolve(abort).
-func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
+func (cm *Committer) Prepare(ctx context.Context, r PrepareRequest) error {
+	g := cm.g
 	if len(r.WriteSet) > MaxInline {
 		return ErrTooLarge
 	}
@@ -26,14 +27,15 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 	if err != nil {
 		return err
 	}
-	_, err, known := g.fate(r.Txn, r.AttemptTS, true)
-	if known || g.isPrepared(r.Txn) || g.wasResolved(r.Txn) {
-		g.leave(leave)
+	// A late duplicate must not prepare a transaction again that has been decided or applied.
+	_, err, known := cm.fate(r.Txn, r.AttemptTS, true)
+	if known || cm.isPrepared(r.Txn) || cm.wasResolved(r.Txn) {
+		cm.leave(leave)
 		return err
 	}
 	a, err := l.admit(ctx, &r.Write)
 	if err != nil {
-		g.leave(leave)
+		cm.leave(leave)
 		return l.refuse(ctx, err)
 	}
 	defer a.releaseBudget()
@@ -61,6 +63,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 	if err != nil {
 		g.m.mu.Lock()
 		defer g.m.mu.Unlock()
+		// The entry was not proposed, so the function above will not run.
 		l.giveBack(a)
 		leave()
 		return err
@@ -75,10 +78,10 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 
 func prepOverhead(p *prep) int { return 64 + 5*len(p.participants) + 10*len(p.tables) }
 
-func (g *Group) isPrepared(txn TxnID) bool {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	return g.m.preps[txn] != nil
+func (cm *Committer) isPrepared(txn TxnID) bool {
+	cm.g.m.mu.Lock()
+	defer cm.g.m.mu.Unlock()
+	return cm.g.m.preps[txn] != nil
 }
 
 // Decide commits or aborts a transaction; this group is its anchor. The first
@@ -88,8 +91,8 @@ func (g *Group) isPrepared(txn TxnID) bool {
 // changed; then nothing is decided. Where attempt, that of its PrepareRequest, is so old that
 // there may have been a record, that is ErrExpired; 0 never is. After a commit every
 // participant, this one included, needs Resolve.
-func (g *Group) Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp, commit bool) (Outcome, error) {
-	return g.DecideWith(ctx, DecideRequest{Txn: txn, AttemptTS: attempt, Commit: commit})
+func (cm *Committer) Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp, commit bool) (Outcome, error) {
+	return cm.DecideWith(ctx, DecideRequest{Txn: txn, AttemptTS: attempt, Commit: commit})
 }
 
 // DecideRequest holds the arguments of Decide, and some that few callers need.
@@ -112,7 +115,8 @@ type DecideRequest struct {
 }
 
 // DecideWith is Decide with all its arguments.
-func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error) {
+func (cm *Committer) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error) {
+	g := cm.g
 	txn, attempt, commit := r.Txn, r.AttemptTS, r.Commit
 	l, err := g.current(ctx)
 	if err != nil {
@@ -129,6 +133,7 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 	switch {
 	case !l.alive():
 		err = ErrNotLeader
+		// Below the floor, a missing record does not prove that there was no commit.
 	case !known && commit && p == nil && attempt != 0 && attempt < g.m.floorTwo:
 		err = ErrExpired
 	case !known && r.Doubted && p == nil && attempt < max(g.m.floorOne, g.m.floorTwo):
@@ -136,6 +141,7 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 	case !known && commit && p == nil:
 		err = ErrTxnUnknown
 	case !known:
+		// The mark precedes the timestamp, so that Status cannot call a commit pending that a reader must see.
 		d.locks, d.positions = l.prepared[txn], l.positions[txn]
 		l.deciding[d] = struct{}{}
 	}
@@ -156,7 +162,7 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 		leave()
 	}
 	if err := l.stamp(ctx, d, p, &r); err != nil {
-		g.leave(end)
+		cm.leave(end)
 		return Outcome{}, err
 	}
 	ch := make(chan *result, 1)
@@ -167,7 +173,7 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 		ch <- r
 	})
 	if err != nil {
-		g.leave(end)
+		cm.leave(end)
 		return Outcome{}, err
 	}
 	select {
@@ -231,13 +237,15 @@ const validateTimeout = 5 * time.Second
 // drops them, and drops staged chunks and reservations. It does nothing for a
 // transaction the group does not know. It returns when that is done; with millions
 // of rows that takes seconds.
-func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
+func (cm *Committer) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
+	g := cm.g
 	l, err := g.current(ctx)
 	if err != nil {
 		return err
 	}
 	g.m.mu.Lock()
 	busy := l.resolving[txn]
+	// There is nothing to log. Reservations are only in the leader's memory.
 	if busy == nil && g.m.preps[txn] == nil && (o.Committed || g.m.staged[txn] == nil) {
 		if !o.Committed {
 			l.unreserve(txn)
@@ -250,11 +258,12 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		// It may be prepared at the next leader, and the anchor forgets what all have carried out.
 		return l.confirm(ctx)
 	}
+	// Many readers may meet the same transaction. One resolves it, and the others wait for that.
 	if busy != nil {
 		g.m.mu.Unlock()
 		select {
 		case <-busy:
-			return g.Resolve(ctx, txn, o) // nothing is left, or the first one failed
+			return cm.Resolve(ctx, txn, o) // nothing is left, or the first one failed
 		case <-l.lost:
 			return ErrNotLeader
 		case <-ctx.Done():
@@ -269,13 +278,14 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		close(busy)
 	}
 	if o.Committed {
+		// A large commit is applied in several entries, so that others need not wait for all of it.
 		_, err = l.takeSteps(ctx, txn, o.TS, untilDone)
 	}
 	if err == nil {
 		err = l.awaitCommitTime(ctx, txn, o)
 	}
 	if err != nil {
-		g.leave(end)
+		cm.leave(end)
 		return err
 	}
 	ch := make(chan error, 1)
@@ -288,7 +298,7 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 			ch <- r.err
 		})
 	if err != nil {
-		g.leave(end)
+		cm.leave(end)
 		return err
 	}
 	select {
@@ -301,7 +311,8 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 
 // Forget tells the anchor that every participant has resolved the transaction, so
 // that its record may be dropped in time.
-func (g *Group) Forget(txn TxnID) {
+func (cm *Committer) Forget(txn TxnID) {
+	g := cm.g
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	if l := g.leader; l != nil && g.m.two[txn] != nil {
@@ -313,17 +324,19 @@ func (g *Group) Forget(txn TxnID) {
 // while the transaction is being decided. attempt is that of the request which prepared it
 // elsewhere: where it is below the floor and there is neither a record nor a PREP, it was
 // aborted, since the record of a commit stays until all groups have carried it out.
-func (g *Group) Status(ctx context.Context, txn TxnID, attempt schema.Timestamp) (Status, schema.Timestamp, error) {
-	return g.StatusAt(ctx, txn, attempt, mvcc.MaxTimestamp)
+func (cm *Committer) Status(ctx context.Context, txn TxnID, attempt schema.Timestamp) (Status, schema.Timestamp, error) {
+	return cm.StatusAt(ctx, txn, attempt, mvcc.MaxTimestamp)
 }
 
 // StatusAt is Status, except that a transaction which is being decided with a timestamp above at
 // counts as pending.
-func (g *Group) StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Timestamp) (Status, schema.Timestamp, error) {
+func (cm *Committer) StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Timestamp) (Status, schema.Timestamp, error) {
+	g := cm.g
 	l, err := g.current(ctx)
 	if err != nil {
 		return StatusUnknown, 0, err
 	}
+	// A deposed leader could call a transaction pending that its successor has committed.
 	if err := l.confirm(ctx); err != nil {
 		return StatusUnknown, 0, err
 	}
@@ -336,6 +349,7 @@ func (g *Group) StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Time
 		o, known := g.m.record(txn)
 		prepared := g.m.preps[txn] != nil
 		forgotten := attempt != 0 && attempt < g.m.floorTwo
+		// The channel is taken under the same lock as the state, so no change is missed.
 		alive, changed := l.alive(), l.nextChange()
 		g.m.mu.Unlock()
 		switch {
@@ -407,11 +421,11 @@ func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validat
 	case err != nil:
 		return err
 	case st == StatusCommitted && c <= ts:
-		return l.g.Resolve(ctx, p.txn, Outcome{Committed: true, TS: c})
+		return l.g.committer.Resolve(ctx, p.txn, Outcome{Committed: true, TS: c})
 	case st == StatusCommitted && p.isScheduled:
 		l.noteScheduled(p.txn, c)
 	case st == StatusAborted:
-		return l.g.Resolve(ctx, p.txn, Outcome{})
+		return l.g.committer.Resolve(ctx, p.txn, Outcome{})
 	}
 	return nil
 }

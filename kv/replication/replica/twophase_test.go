@@ -30,16 +30,16 @@ func TestTwoPhaseCommit(t *testing.T) {
 			require.NoError(t, n.prepare(txn, 1, parts, g, insert("a", "1")))
 		}
 	}
-	st, _, err := n.g(1).Status(ctx, txn, 0)
+	st, _, err := n.g(1).Committer().Status(ctx, txn, 0)
 	require.NoError(t, err)
 	require.Equal(t, StatusPending, st)
 	for _, g := range parts {
 		require.Equal(t, "", n.get(g, n.oracle.now(), "a"))
 	}
-	o, err := n.g(1).Decide(ctx, txn, 0, true)
+	o, err := n.g(1).Committer().Decide(ctx, txn, 0, true)
 	require.NoError(t, err)
 	require.True(t, o.Committed)
-	again, err := n.g(1).Decide(ctx, txn, 0, false)
+	again, err := n.g(1).Committer().Decide(ctx, txn, 0, false)
 	require.NoError(t, err)
 	require.Equal(t, o, again)
 	require.Equal(t, "", n.get(2, o.TS-1, "a"))
@@ -49,12 +49,12 @@ func TestTwoPhaseCommit(t *testing.T) {
 	require.Equal(t, 0, n.g(2).Info().Prepared)
 	for range 2 {
 		for _, g := range parts {
-			require.NoError(t, n.g(g).Resolve(ctx, txn, o))
+			require.NoError(t, n.g(g).Committer().Resolve(ctx, txn, o))
 		}
 	}
 	require.Equal(t, "1", n.get(3, n.oracle.now(), "a"))
 	require.NoError(t, n.prepare(txn, 1, parts, 1, insert("a", "1")))
-	st, ts, err := n.g(1).Status(ctx, txn, 0)
+	st, ts, err := n.g(1).Committer().Status(ctx, txn, 0)
 	require.NoError(t, err)
 	require.Equal(t, o.TS, ts)
 	require.Equal(t, StatusCommitted, st)
@@ -73,15 +73,15 @@ func TestTwoPhaseAbort(t *testing.T) {
 	n.openShards(10, 1, 2)
 	txn, parts := n.ids.Next(), []int{1, 2}
 	require.NoError(t, n.prepare(txn, 1, parts, 2, insert("a", "1")))
-	_, err := n.g(1).Decide(ctx, txn, 0, true)
+	_, err := n.g(1).Committer().Decide(ctx, txn, 0, true)
 	require.ErrorIs(t, err, ErrTxnUnknown)
-	o, err := n.g(1).Decide(ctx, txn, 0, false)
+	o, err := n.g(1).Committer().Decide(ctx, txn, 0, false)
 	require.NoError(t, err)
 	require.Equal(t, Outcome{}, o)
 	require.ErrorIs(t, n.prepare(txn, 1, parts, 1, insert("a", "1")), ErrAborted)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write: n.write(txn, insert("a", "1"))})
+	_, err = n.g(1).Committer().Commit(ctx, CommitRequest{Write: n.write(txn, insert("a", "1"))})
 	require.ErrorIs(t, err, ErrAborted)
-	require.NoError(t, n.g(2).Resolve(ctx, txn, o))
+	require.NoError(t, n.g(2).Committer().Resolve(ctx, txn, o))
 	for g := 1; g <= 2; g++ {
 		s, _ := n.g(g).Shard(sh(1, 0))
 		require.Zero(t, s.Rows)
@@ -113,9 +113,9 @@ func testPreparedLocks(t *testing.T) {
 			t.Fatalf("did not wait: %v", err)
 		case <-time.After(50 * time.Millisecond):
 		}
-		o, err := n.g(1).Decide(ctx, txn, 0, commit)
+		o, err := n.g(1).Committer().Decide(ctx, txn, 0, commit)
 		require.NoError(t, err)
-		require.NoError(t, n.g(2).Resolve(ctx, txn, o))
+		require.NoError(t, n.g(2).Committer().Resolve(ctx, txn, o))
 		if commit {
 			require.ErrorIs(t, <-done, ErrDuplicateKey)
 		} else {
@@ -142,8 +142,8 @@ func testDeadlock(t *testing.T) {
 		err := n.prepare(txn, 1, parts, second, insert("k", value))
 		if err != nil {
 			aFailed = txn == a
-			o, _ := n.g(1).Decide(ctx, txn, 0, false)
-			_ = n.g(first).Resolve(ctx, txn, o)
+			o, _ := n.g(1).Committer().Decide(ctx, txn, 0, false)
+			_ = n.g(first).Committer().Resolve(ctx, txn, o)
 		}
 		errs <- err
 	}
@@ -163,9 +163,9 @@ func testDeadlock(t *testing.T) {
 	if aFailed {
 		winner, value = b, "b"
 	}
-	o, err := n.g(1).Decide(ctx, winner, 0, true)
+	o, err := n.g(1).Committer().Decide(ctx, winner, 0, true)
 	require.NoError(t, err)
-	require.NoError(t, n.g(2).Resolve(ctx, winner, o))
+	require.NoError(t, n.g(2).Committer().Resolve(ctx, winner, o))
 	require.Equal(t, value, n.get(2, o.TS, "k"))
 }
 
@@ -188,12 +188,12 @@ func TestTwoPhaseStaged(t *testing.T) {
 		}
 		w := n.write(txn)
 		w.Staged = chunks
-		require.NoError(t, n.g(g).Prepare(ctx, PrepareRequest{Write: w, Anchor: 1, Participants: []schema.GroupID{1, 2}}))
+		require.NoError(t, n.g(g).Committer().Prepare(ctx, PrepareRequest{Write: w, Anchor: 1, Participants: []schema.GroupID{1, 2}}))
 	}
-	o, err := n.g(1).Decide(ctx, txn, 0, true)
+	o, err := n.g(1).Committer().Decide(ctx, txn, 0, true)
 	require.NoError(t, err)
 	for g := 1; g <= 2; g++ {
-		require.NoError(t, n.g(g).Resolve(ctx, txn, o))
+		require.NoError(t, n.g(g).Committer().Resolve(ctx, txn, o))
 		for i := range chunks {
 			require.Equal(t, value, n.peek(g, o.TS, fmt.Sprintf("%d-%05d", i, rows-1)))
 		}
@@ -221,7 +221,7 @@ func testOrphans(t *testing.T) {
 		require.NoError(t, n.g(g).Stage(ctx, staged, 0, set(sh(1, 0), 1, blind("staged", "1"))))
 	}
 	require.NoError(t, n.prepare(noAnchor, 1, parts, 2, insert("no anchor", "1")))
-	o, err := n.g(1).Decide(ctx, decided, 0, true)
+	o, err := n.g(1).Committer().Decide(ctx, decided, 0, true)
 	require.NoError(t, err)
 	n.close()
 
@@ -233,7 +233,7 @@ func testOrphans(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 	defer cancel()
 	ts := n.oracle.now()
-	_, err = n.g(2).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("undecided", "2"))}})
+	_, err = n.g(2).Committer().Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("undecided", "2"))}})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	s, _ := n.g(2).Shard(sh(1, 0))
 	require.Equal(t, int64(3), s.Reserved)
@@ -251,7 +251,7 @@ func testOrphans(t *testing.T) {
 			n.mustCommit(g, insert(key, "2"))
 		}
 	}
-	st, _, err := n.g(1).Status(ctx, undecided, 0)
+	st, _, err := n.g(1).Committer().Status(ctx, undecided, 0)
 	require.NoError(t, err)
 	require.Equal(t, StatusAborted, st)
 }
@@ -313,7 +313,7 @@ func TestBank(t *testing.T) {
 					if a1 == a2 {
 						continue
 					}
-					_, err := n.g(g1).Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts,
+					_, err := n.g(g1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts,
 						update(fmt.Sprint(a1), fmt.Sprint(v1-1)), update(fmt.Sprint(a2), fmt.Sprint(v2+1)))}})
 					if err == nil {
 						committed.Add(1)
@@ -322,19 +322,19 @@ func TestBank(t *testing.T) {
 				}
 				parts := []schema.GroupID{schema.GroupID(g1), schema.GroupID(g2)}
 				deadline := rng.IntN(8) // the step after which the coordinator dies
-				err1 := n.g(g1).Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts, update(fmt.Sprint(a1), fmt.Sprint(v1-1)))}, Anchor: parts[0], Participants: parts})
+				err1 := n.g(g1).Committer().Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts, update(fmt.Sprint(a1), fmt.Sprint(v1-1)))}, Anchor: parts[0], Participants: parts})
 				if deadline == 0 {
 					died.Add(1)
 					dead.Store(epoch, true)
 					continue
 				}
-				err2 := n.g(g2).Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts, update(fmt.Sprint(a2), fmt.Sprint(v2+1)))}, Anchor: parts[0], Participants: parts})
+				err2 := n.g(g2).Committer().Prepare(ctx, PrepareRequest{Write: Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts, update(fmt.Sprint(a2), fmt.Sprint(v2+1)))}, Anchor: parts[0], Participants: parts})
 				if deadline == 1 {
 					died.Add(1)
 					dead.Store(epoch, true)
 					continue
 				}
-				o, err := n.g(g1).Decide(ctx, txn, 0, err1 == nil && err2 == nil)
+				o, err := n.g(g1).Committer().Decide(ctx, txn, 0, err1 == nil && err2 == nil)
 				if err != nil {
 					t.Errorf("decide: %v", err)
 					return
@@ -350,11 +350,11 @@ func TestBank(t *testing.T) {
 					continue
 				}
 				for _, g := range []int{g2, g1} {
-					if err := n.g(g).Resolve(ctx, txn, o); err != nil {
+					if err := n.g(g).Committer().Resolve(ctx, txn, o); err != nil {
 						t.Errorf("resolve: %v", err)
 					}
 				}
-				n.g(g1).Forget(txn)
+				n.g(g1).Committer().Forget(txn)
 			}
 		})
 	}

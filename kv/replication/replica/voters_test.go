@@ -173,8 +173,10 @@ func testVoters(t *testing.T) {
 	questions := []func() error{
 		func() error { _, err := x.commit(1, 0, insert("a", "3")); return err },
 		func() error { return x.g(1).ReadBarrier(ctx, oracle.now()) },
-		func() error { _, _, err := x.g(1).Status(ctx, x.ids.Next(), 0); return err },
-		func() error { return x.g(1).Resolve(ctx, x.ids.Next(), Outcome{Committed: true, TS: oracle.now()}) },
+		func() error { _, _, err := x.g(1).Committer().Status(ctx, x.ids.Next(), 0); return err },
+		func() error {
+			return x.g(1).Committer().Resolve(ctx, x.ids.Next(), Outcome{Committed: true, TS: oracle.now()})
+		},
 	}
 	answers := make(chan error, len(questions))
 	for _, ask := range questions {
@@ -407,11 +409,11 @@ func TestSnapshotStream(t *testing.T) {
 	n.mustCommit(1, insert("a", "1"))
 	var b bytes.Buffer
 	s := n.data.NewSnapshot()
-	require.NoError(t, n.g(1).writeState(&b, s))
+	require.NoError(t, n.g(1).driver.writeState(&b, s))
 	require.NoError(t, s.Close())
 	read := func(g int, b []byte) error {
 		files := n.data.NewImport()
-		err := n.g(g).readState(bytes.NewReader(b), files)
+		err := n.g(g).driver.readState(bytes.NewReader(b), files)
 		_ = files.Drop()
 		return err
 	}
@@ -433,9 +435,9 @@ func TestSnapshotAtClose(t *testing.T) {
 	from.mustCommit(1, insert("a", "1"))
 	var state bytes.Buffer
 	snap := from.data.NewSnapshot()
-	meta, err := from.g(1).snapshotOf(snap)
+	meta, err := from.g(1).driver.snapshotOf(snap)
 	require.NoError(t, err)
-	require.NoError(t, from.g(1).writeState(&state, snap))
+	require.NoError(t, from.g(1).driver.writeState(&state, snap))
 	require.NoError(t, snap.Close())
 
 	n, disk := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, store.MemFS()

@@ -74,7 +74,7 @@ func (h *Host) UnlockEnded(ctx context.Context) {
 	}
 	for _, txn := range ended {
 		for _, g := range groupsOf[txn] {
-			g.Unlock(txn, 0)
+			g.Locks().Unlock(txn, 0)
 		}
 	}
 }

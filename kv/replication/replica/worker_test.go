@@ -19,7 +19,7 @@ func TestTurnAfterFailure(t *testing.T) {
 	n := openNode(t, disk, nodeOptions{groups: 1})
 	defer n.close()
 	g := n.g(1)
-	w := g.w
+	w := g.driver.w
 	w.busy <- struct{}{}
 	defer func() { <-w.busy }()
 
@@ -29,12 +29,12 @@ func TestTurnAfterFailure(t *testing.T) {
 	files, err := disk.List("data/import")
 	require.NoError(t, err)
 	require.NoError(t, disk.Remove("data/import/"+files[0]))
-	g.in.put(func(in *letters) { in.snapshots = append(in.snapshots, s) })
+	g.driver.in.put(func(in *letters) { in.snapshots = append(in.snapshots, s) })
 	for err = nil; err == nil; time.Sleep(time.Millisecond) { // it waits until what is committed is applied
-		err = w.turn([]*Group{g})
+		err = w.turn([]*driver{&g.driver})
 	}
-	g.in.put(func(in *letters) { in.calls = append(in.calls, func() { t.Error("another turn") }) })
-	require.NoError(t, w.turn([]*Group{g}))
+	g.driver.in.put(func(in *letters) { in.calls = append(in.calls, func() { t.Error("another turn") }) })
+	require.NoError(t, w.turn([]*driver{&g.driver}))
 }
 
 // A panic of the raft library fails the turn, so that a program that embeds the node survives it.
@@ -42,12 +42,12 @@ func TestTurnReportsRaftPanic(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	g := n.g(1)
-	g.w.busy <- struct{}{}
-	defer func() { <-g.w.busy }()
+	g.driver.w.busy <- struct{}{}
+	defer func() { <-g.driver.w.busy }()
 
 	// A leader claims that this replica has committed entries that its log lacks.
 	from, term, commit := g.log.Replica+1, g.term.Load()+1, uint64(1<<40)
 	heartbeat := &pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &from, To: &g.log.Replica, Term: &term, Commit: &commit}
-	g.in.put(func(in *letters) { in.msgs = append(in.msgs, heartbeat) })
-	require.ErrorContains(t, g.w.turn([]*Group{g}), "out of range")
+	g.driver.in.put(func(in *letters) { in.msgs = append(in.msgs, heartbeat) })
+	require.ErrorContains(t, g.driver.w.turn([]*driver{&g.driver}), "out of range")
 }

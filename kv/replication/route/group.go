@@ -9,8 +9,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// The operations in this file are those of replica.Group, which documents them. Each tries the
-// local replica first, and serve.go has its other end.
+// The operations in this file are those of replica.Group and its parts, which document them. Each tries
+// the local replica first, and serve.go has its other end.
 
 const (
 	methodLeader       = "group.leader"
@@ -70,9 +70,9 @@ func (g *Group) Commit(ctx context.Context, r replica.CommitRequest) (ts schema.
 }
 
 func commit(ctx context.Context, g *replica.Group, r replica.CommitRequest) (schema.Timestamp, error) {
-	ts, err := g.Commit(ctx, r)
+	ts, err := g.Committer().Commit(ctx, r)
 	if err == nil && r.LockTerm != 0 {
-		g.Unlock(r.Txn, 0)
+		g.Locks().Unlock(r.Txn, 0)
 	}
 	return ts, err
 }
@@ -81,7 +81,7 @@ func commit(ctx context.Context, g *replica.Group, r replica.CommitRequest) (sch
 // the same, so the caller must abort the transaction at its anchor.
 func (g *Group) Prepare(ctx context.Context, r replica.PrepareRequest) error {
 	if local := g.Local(); local != nil {
-		if err := local.Prepare(ctx, r); !g.repeat(ctx, err) {
+		if err := local.Committer().Prepare(ctx, r); !g.repeat(ctx, err) {
 			return err
 		}
 	}
@@ -104,7 +104,7 @@ func (g *Group) Decide(ctx context.Context, txn replica.TxnID, attempt schema.Ti
 // refusal of a second attempt would not rule out that the first one arrives later.
 func (g *Group) DecideWith(ctx context.Context, r replica.DecideRequest) (o replica.Outcome, err error) {
 	if local := g.Local(); local != nil {
-		if o, err = local.DecideWith(ctx, r); !g.Moved(err) {
+		if o, err = local.Committer().DecideWith(ctx, r); !g.Moved(err) {
 			return o, err
 		}
 	}
@@ -123,7 +123,7 @@ func (g *Group) DecideWith(ctx context.Context, r replica.DecideRequest) (o repl
 // Resolve carries out the outcome of a transaction in this group.
 func (g *Group) Resolve(ctx context.Context, txn replica.TxnID, o replica.Outcome) error {
 	if local := g.Local(); local != nil {
-		if err := local.Resolve(ctx, txn, o); !g.repeat(ctx, err) {
+		if err := local.Committer().Resolve(ctx, txn, o); !g.repeat(ctx, err) {
 			return err
 		}
 	}
@@ -136,7 +136,7 @@ func (g *Group) Resolve(ctx context.Context, txn replica.TxnID, o replica.Outcom
 // Status returns what this group, as the anchor, knows of a transaction.
 func (g *Group) Status(ctx context.Context, txn replica.TxnID, attempt schema.Timestamp) (s replica.Status, ts schema.Timestamp, err error) {
 	if local := g.Local(); local != nil {
-		if s, ts, err = local.Status(ctx, txn, attempt); !g.Moved(err) {
+		if s, ts, err = local.Committer().Status(ctx, txn, attempt); !g.Moved(err) {
 			return s, ts, err
 		}
 	}
@@ -153,7 +153,7 @@ func (g *Group) Status(ctx context.Context, txn replica.TxnID, attempt schema.Ti
 // anchor finds out by itself.
 func (g *Group) Forget(ctx context.Context, txn replica.TxnID) {
 	if local := g.Local(); local != nil {
-		local.Forget(txn)
+		local.Committer().Forget(txn)
 		return
 	}
 	_ = g.Call(ctx, once(methodForget), func(w *wire.Writer) { w.Raw(txn[:]) }, nil)
@@ -229,7 +229,7 @@ func reserve(g *replica.Group, txn replica.TxnID, wanted []Reservation) error {
 // Lock locks keys for a transaction. After an error the term may be 0 although some keys are locked.
 func (g *Group) Lock(ctx context.Context, r *replica.LockRequest, dst []replica.Locked) (got []replica.Locked, term uint64, err error) {
 	if local := g.Local(); local != nil {
-		if got, term, err = local.Lock(ctx, r, dst); !g.Moved(err) {
+		if got, term, err = local.Locks().Lock(ctx, r, dst); !g.Moved(err) {
 			return got, term, err
 		}
 	}
@@ -246,7 +246,7 @@ func (g *Group) Lock(ctx context.Context, r *replica.LockRequest, dst []replica.
 // Unlock releases what a transaction has locked at a level of at least from.
 func (g *Group) Unlock(ctx context.Context, txn replica.TxnID, from uint32) error {
 	if local := g.Local(); local != nil {
-		local.Unlock(txn, from)
+		local.Locks().Unlock(txn, from)
 		return nil
 	}
 	return g.Call(ctx, once(methodUnlock), func(w *wire.Writer) {
@@ -258,7 +258,7 @@ func (g *Group) Unlock(ctx context.Context, txn replica.TxnID, from uint32) erro
 // UnlockKeys releases the keys of a request that Lock has granted.
 func (g *Group) UnlockKeys(ctx context.Context, r *replica.LockRequest) error {
 	if local := g.Local(); local != nil {
-		return local.UnlockKeys(r)
+		return local.Locks().UnlockKeys(r)
 	}
 	return g.Call(ctx, once(methodUnlockKeys), func(w *wire.Writer) { writeLock(w, r) }, nil)
 }

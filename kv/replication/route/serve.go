@@ -79,7 +79,7 @@ func servePrepare(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wir
 	if err := in.Done(); err != nil {
 		return err
 	}
-	return g.Prepare(ctx, r)
+	return g.Committer().Prepare(ctx, r)
 }
 
 func serveDecide(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
@@ -87,7 +87,7 @@ func serveDecide(ctx context.Context, g *replica.Group, in *wire.Reader, out *wi
 	if err := in.Done(); err != nil {
 		return err
 	}
-	o, err := g.DecideWith(ctx, r)
+	o, err := g.Committer().DecideWith(ctx, r)
 	writeOutcome(out, o)
 	return err
 }
@@ -97,7 +97,7 @@ func serveResolve(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wir
 	if err := in.Done(); err != nil {
 		return err
 	}
-	return g.Resolve(ctx, txn, o)
+	return g.Committer().Resolve(ctx, txn, o)
 }
 
 func serveStatus(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
@@ -105,7 +105,7 @@ func serveStatus(ctx context.Context, g *replica.Group, in *wire.Reader, out *wi
 	if err := in.Done(); err != nil {
 		return err
 	}
-	status, ts, err := g.Status(ctx, txn, attempt)
+	status, ts, err := g.Committer().Status(ctx, txn, attempt)
 	out.Uint(uint64(status))
 	out.Uint(uint64(ts))
 	return err
@@ -116,7 +116,7 @@ func serveForget(_ context.Context, g *replica.Group, in *wire.Reader, _ *wire.W
 	if err := in.Done(); err != nil {
 		return err
 	}
-	g.Forget(txn)
+	g.Committer().Forget(txn)
 	return nil
 }
 
@@ -155,7 +155,7 @@ func serveLock(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire
 	if err := in.Done(); err != nil {
 		return err
 	}
-	got, term, err := g.Lock(ctx, r, nil)
+	got, term, err := g.Locks().Lock(ctx, r, nil)
 	out.Uint(term)
 	wire.WriteList(out, got, func(l replica.Locked) { out.Uint(uint64(l)) })
 	return err
@@ -166,7 +166,7 @@ func serveUnlock(_ context.Context, g *replica.Group, in *wire.Reader, _ *wire.W
 	if err := in.Done(); err != nil {
 		return err
 	}
-	g.Unlock(txn, from)
+	g.Locks().Unlock(txn, from)
 	return nil
 }
 
@@ -175,7 +175,7 @@ func serveUnlockKeys(_ context.Context, g *replica.Group, in *wire.Reader, _ *wi
 	if err := in.Done(); err != nil {
 		return err
 	}
-	return g.UnlockKeys(r)
+	return g.Locks().UnlockKeys(r)
 }
 
 func serveConfirm(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wire.Writer) error {

@@ -22,7 +22,7 @@ const (
 // StatusAt is Status, except that it does not wait for a decision whose timestamp is above at.
 func (g *Group) StatusAt(ctx context.Context, txn replica.TxnID, attempt, at schema.Timestamp) (s replica.Status, ts schema.Timestamp, err error) {
 	if local := g.Local(); local != nil {
-		if s, ts, err = local.StatusAt(ctx, txn, attempt, at); !g.Moved(err) {
+		if s, ts, err = local.Committer().StatusAt(ctx, txn, attempt, at); !g.Moved(err) {
 			return s, ts, err
 		}
 	}
@@ -41,7 +41,7 @@ func serveStatusAt(ctx context.Context, g *replica.Group, in *wire.Reader, out *
 	if err := in.Done(); err != nil {
 		return err
 	}
-	status, ts, err := g.StatusAt(ctx, txn, attempt, at)
+	status, ts, err := g.Committer().StatusAt(ctx, txn, attempt, at)
 	out.Uint(uint64(status))
 	out.Uint(uint64(ts))
 	return err
@@ -60,7 +60,7 @@ func (r *Router) serveDecideValidated(ctx context.Context, g *replica.Group, in 
 		_, err := r.network.Call(ctx, request.Txn.Node(), methodValidate, w.B)
 		return err
 	}
-	o, err := g.DecideWith(ctx, request)
+	o, err := g.Committer().DecideWith(ctx, request)
 	writeOutcome(out, o)
 	return err
 }

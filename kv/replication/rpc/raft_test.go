@@ -170,7 +170,7 @@ func (m *member) commit(txn replica.TxnID, n int) error {
 	var w mvcc.WriteSet
 	w.Begin(shard, 0)
 	w.Add(mvcc.Insert, mvcc.None, append(txn[:], 0), make([]byte, n))
-	_, err := m.Group(1).Commit(context.Background(), replica.CommitRequest{Write: replica.Write{Txn: txn, WriteSet: w.Bytes()}})
+	_, err := m.Group(1).Committer().Commit(context.Background(), replica.CommitRequest{Write: replica.Write{Txn: txn, WriteSet: w.Bytes()}})
 	return err
 }
 

@@ -47,7 +47,7 @@ func (r *repair) settleMoves(ctx context.Context) error {
 	}
 	for _, g := range r.node.Host.Groups() {
 		for _, m := range g.Moves() {
-			if err := g.EndMove(ctx, m.ID, true, 0); err != nil {
+			if err := g.Mover().End(ctx, m.ID, true, 0); err != nil {
 				return err
 			}
 		}

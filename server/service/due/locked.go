@@ -26,7 +26,7 @@ type lockedRows struct {
 	rows  map[lockedRow]replica.TxnID
 	bytes int
 	// unlisted are the transactions whose rows are not in rows, because they did not fit or were
-	// locked before the timer started. The values are those of replica.Group.LockHolders.
+	// locked before the timer started. The values are those of replica.Locks.Holders.
 	unlisted map[replica.TxnID]int
 }
 
@@ -81,7 +81,7 @@ func (t *timer) rowMoved(shard schema.ShardID, rowKey []byte) {
 // noteEarlierLocks notes the transactions whose locks were not reported to the timer. It schedules no
 // reminder, because those locks matter only once a row has been announced.
 func (t *timer) noteEarlierLocks() {
-	holders := t.group.LockHolders()
+	holders := t.group.Locks().Holders()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for txn, locks := range holders {
@@ -99,7 +99,7 @@ func (t *timer) takeReleased() (released []lockedRow) {
 
 	var held []lockedRow
 	for row := range before.rows {
-		if t.group.LockedByOther(replica.TxnID{}, replica.Update, row.shard, []byte(row.key)) {
+		if t.group.Locks().LockedByOther(replica.TxnID{}, replica.Update, row.shard, []byte(row.key)) {
 			held = append(held, row)
 		} else {
 			released = append(released, row)
@@ -107,7 +107,7 @@ func (t *timer) takeReleased() (released []lockedRow) {
 	}
 	var holders map[replica.TxnID]int
 	if len(before.unlisted) > 0 {
-		holders = t.group.LockHolders()
+		holders = t.group.Locks().Holders()
 	}
 
 	t.mu.Lock()

@@ -204,5 +204,5 @@ func (f *entryFilter) available(key, value []byte) (ok bool, err error) {
 		return false, err
 	}
 	g := f.scan.env.Host.Group(id)
-	return g == nil || !g.LockedByOther(f.scan.index.txn, hints.Strength, shard, rowKey), nil
+	return g == nil || !g.Locks().LockedByOther(f.scan.index.txn, hints.Strength, shard, rowKey), nil
 }

@@ -111,7 +111,7 @@ func (e *Env) LockLocalRow(ctx context.Context, g *replica.Group, l *RowLock) (L
 		Txn: l.Txn, Session: l.Session, Strength: l.Strength, Purpose: l.Purpose, Timeout: l.Timeout, DeadlockTimeout: l.DeadlockTimeout,
 		Level: l.Level, Keys: key.Bytes(),
 	}
-	_, term, err := g.Lock(ctx, &request, nil)
+	_, term, err := g.Locks().Lock(ctx, &request, nil)
 	if err != nil {
 		return LockedRow{}, err
 	}

@@ -1,0 +1,66 @@
+package replica
+
+import (
+	"sync"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// inbox is what waits for a group's worker.
+type inbox struct {
+	mu     sync.Mutex
+	queued bool // somebody comes: the group is in its worker's ready channel, or being driven
+	closed bool // the replica has stopped, and nothing is accepted
+	letters
+}
+
+// letters are bounded by the group's budget of proposals (props), by raft's own
+// limits on outstanding work (msgs), and by their callers, who wait (reads, calls).
+type letters struct {
+	ticks int
+	msgs  []*pb.Message
+	props []*proposal
+	reads []uint64
+	calls []func()
+	// unreachable are replicas that the Transport does not reach.
+	unreachable []uint64
+	// snapshots have arrived; installed says that the one which raft took is installed.
+	snapshots []*incoming
+	installed bool
+}
+
+// put adds to the inbox and reports whether the caller has to see to it.
+func (in *inbox) put(add func(*letters)) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.closed {
+		return false
+	}
+	add(&in.letters)
+	queued := in.queued
+	in.queued = true
+	return !queued
+}
+
+// close drops the contents of the inbox and everything that is added later.
+func (in *inbox) close() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.closed, in.letters = true, letters{}
+}
+
+// leave adds a message that can wait until somebody comes for another reason: for a heartbeat at most.
+func (in *inbox) leave(m *pb.Message) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.msgs = append(in.msgs, m)
+}
+
+// take empties the inbox.
+func (in *inbox) take() letters {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	out := in.letters
+	in.queued, in.letters = false, letters{}
+	return out
+}
