@@ -128,6 +128,7 @@ func TestWidenSource(t *testing.T) {
 
 // The casts that the old type has implied do not round the values of the new one.
 func TestWidenKeepsPrecision(t *testing.T) {
+	gotest.Slow(t)
 	fastitest.Parallel(t)
 	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), `CREATE TABLE m (ts timestamptz NOT NULL, v smallint, big bigint) WITH (tsdb.hypertable)
 		CREATE TABLE units (factor int); INSERT INTO units VALUES (1)
