@@ -15,9 +15,18 @@ import (
 // aggregate plans an aggregation. It usually reads all rows into a hash table, but an order of its input
 // can give it the least and the greatest value at once, or its first groups early.
 func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
-	isExtreme := hasOnlyExtremes(n) && !slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return !isFixed(n.Input, k) })
+	isOneGroup := !slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return !isFixed(n.Input, k) })
+	if isOneGroup && len(n.Aggs) == 0 && len(n.Keys) > 0 {
+		if p, ok := c.anyRow(n); ok {
+			return p
+		}
+	}
+	isExtreme := hasOnlyExtremes(n) && isOneGroup
 	if !isExtreme && (len(n.Keys) == 0 || !g.isLimited()) {
 		if p, ok := c.distinctSeries(n); ok {
+			return p
+		}
+		if p, ok := c.extremeOfEachGroup(n); ok {
 			return p
 		}
 		return c.plan(n.Input, allRows().readBy(n)).below(n)
@@ -48,7 +57,53 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	if seeks {
 		return series
 	}
+	if p, ok := c.extremeOfEachGroup(n); ok {
+		return p
+	}
 	return usual
+}
+
+// anyRow plans an aggregation that has no calls and at most one group, as that of an EXISTS in the select list has in
+// a nested loop. ok is false if the search for a row might look up many in vain.
+func (c *chooser) anyRow(n *logical.Aggregate) (_ plan, ok bool) {
+	if !isRepeatable(n.Input) || !c.mayTry() {
+		return plan{}, false
+	}
+	p := c.plan(n.Input, goal{rows: 1}.readBy(n)).unordered()
+	scan, mayDrop := drivingScan(p.node)
+	p.node = &logical.Limit{Input: p.node, Count: integer(1)}
+	return p.below(n), scan != nil && !mayDrop
+}
+
+// extremeOfEachGroup plans min or max for a few large groups, by a scan that leaps from the first row of one group
+// to that of the next.
+func (c *chooser) extremeOfEachGroup(n *logical.Aggregate) (_ plan, ok bool) {
+	s, ok := n.Input.(*logical.Scan)
+	if !ok || len(n.Keys) == 0 || !hasOnlyExtremes(n) || !isRepeatable(s) || len(s.Probes) > 0 || s.Table.Sliced() {
+		return plan{}, false
+	}
+	order := extremeOrder(&n.Aggs[0])
+	if slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return sharedKeys(extremeOrder(&a), order) == 0 }) {
+		return plan{}, false
+	}
+	// The scan also visits the groups that its conditions drop.
+	table := c.Tables.Table(s, 0)
+	cost := openCost + table.Groups(n.Keys)*float64(s.Table.Partitions)*seekCost
+	if slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return !table.IsSampled(k) }) || !c.mayTry() || cost > c.whole(s).cost/margin {
+		return plan{}, false
+	}
+	for _, isDesc := range []bool{false, true} {
+		g := goal{rows: math.Inf(1), groups: len(n.Keys)}
+		for _, k := range n.Keys {
+			g.keys = append(g.keys, physical.SortKey{Expr: k, Desc: isDesc, NullsFirst: isDesc})
+		}
+		g.keys = append(g.keys, order...)
+		if p := c.plan(s, g.readBy(n)); p.leaps && p.keys == len(g.keys) {
+			p.cost, p.leaps = cost, false
+			return p.unordered().below(n), true
+		}
+	}
+	return plan{}, false
 }
 
 func hasPrimaryKey(leaf logical.Node) bool {

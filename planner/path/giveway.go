@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // This file bounds the cost of a walk: a plan that follows an index and fetches each row, in the hope of finding the
@@ -92,15 +93,18 @@ func fetchesInOrder(n *logical.Scan) bool {
 	return !isConfined && !covers(n, n.Table.Index(path.Index))
 }
 
-// keepsAllEntries reports whether the spans and the predicate of a scan's index say all that its filter does.
+// keepsAllEntries reports whether the spans and the predicate of a scan's index, or the spans of its ordered primary key, say all that its filter does.
 func keepsAllEntries(n *logical.Scan) bool {
-	x := n.Table.Index(n.Path.Index)
-	if x == nil {
+	var predicate []expr.Expr
+	spans := n.Path.KeySpans
+	if x := n.Table.Index(n.Path.Index); x != nil {
+		predicate, _ = predicateOf(n, x)
+		spans = n.Path.IndexSpans
+	} else if n.Path.Order.By != physical.KeyOrder {
 		return false
 	}
-	predicate, _ := predicateOf(n, x)
 	for i, cond := range n.Filter {
-		isSpanned := len(n.Path.IndexSpans) > 0 && !slices.ContainsFunc(n.Path.IndexSpans, func(s physical.Span) bool {
+		isSpanned := len(spans) > 0 && !slices.ContainsFunc(spans, func(s physical.Span) bool {
 			return !slices.ContainsFunc(s, func(c physical.KeyCond) bool { return c.Cond == i })
 		})
 		if !isSpanned && !logical.Constant(cond) && (predicate == nil || !logical.Implies(predicate, cond)) {

@@ -92,9 +92,20 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 				limit += g.rows * (seekCost + fetchCost)
 			}
 		}
-		if p, ok := c.driven(n, s, g, limit); ok && c.total(p, n, g) < limit {
+		allowance := 0.0
+		if g.isLocking && g.isLimited() && n.Filters() && c.matches(s) > manyMatches {
+			allowance = c.costOfGrowth(s.outer, g) // the inner side is the one that may be a backlog
+		}
+		p, ok := c.driven(n, s, g, limit+allowance)
+		if ok && isLoopOfSeeks(p.node) {
+			limit += allowance
+		}
+		if ok && c.total(p, n, g) < limit {
 			best, cost, isDriven = p, c.total(p, n, g), true
 		}
+	}
+	if p, ok := c.mergedMembers(n, g); ok && p.cost < cost {
+		return p
 	}
 	if p, ok := c.testInChunks(n, g); ok && c.total(p, n, g) < cost/margin {
 		return p
@@ -103,6 +114,25 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 		return c.withPreview(n, hashed)
 	}
 	return best
+}
+
+// costOfGrowth returns the part of a scan's cost that only comes of taking a small table to have assumedRows.
+func (c *chooser) costOfGrowth(n logical.Node, g goal) float64 {
+	s, ok := n.(*logical.Scan)
+	if !ok {
+		return 0
+	}
+	return max(0, c.plan(s, g).cost-openCost-c.Tables.TableRows(s.Table)*versionRowCost)
+}
+
+// isLoopOfSeeks reports whether n is a nested loop that reads no inner row in vain.
+func isLoopOfSeeks(n logical.Node) bool {
+	j, ok := n.(*logical.Join)
+	if !ok || !j.Lateral {
+		return false
+	}
+	scan, mayDrop := drivingScan(j.Right)
+	return scan != nil && !mayDrop
 }
 
 // isPageOfGuessedRows reports whether a goal asks for a page of an outer side whose size is a guess,
@@ -248,14 +278,14 @@ func (c *chooser) matches(s sides) float64 {
 	return inner.Rows * estimate.PairShare(c.est.Of(s.outer), inner, estimate.SplitCondition(s.on, logical.Columns(s.outer), logical.Columns(s.inner)))
 }
 
-// hasLargeGroups reports whether n computes only min and max, of groups with many rows. A nested loop may find
+// hasLargeGroups reports whether n computes nothing but min and max, of groups with many rows. A nested loop may find
 // each of them with one seek.
 func (c *chooser) hasLargeGroups(n logical.Node) bool {
 	switch n := n.(type) {
 	case *logical.Project:
 		return c.hasLargeGroups(n.Input)
 	case *logical.Aggregate:
-		return hasOnlyExtremes(n) && c.rows(n.Input) > manyMatches*c.rows(n)
+		return (len(n.Aggs) == 0 || hasOnlyExtremes(n)) && c.rows(n.Input) > manyMatches*c.rows(n)
 	}
 	return false
 }

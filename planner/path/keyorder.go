@@ -107,6 +107,10 @@ func certain(values []expr.Expr) bool {
 	for _, v := range values {
 		switch v := v.(type) {
 		case expr.Const, expr.Param:
+		case expr.Coalesce:
+			if !certain(v.Args) {
+				return false
+			}
 		case expr.Call:
 			if sig := function.ByID(v.Func); sig == nil || !sig.Total || !certain(v.Args) {
 				return false

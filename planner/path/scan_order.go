@@ -6,11 +6,13 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // This file chooses whether a scan returns its rows in the order of a key.
@@ -91,7 +93,7 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 // batches, where the usual scan would first count entries and then read thousands of rows.
 func (s *scanner) firstRows(usual choice, g goal) choice {
 	o, by := usual.index, physical.IndexOrder
-	if o == nil && !s.n.Table.Sliced() && usual.isNarrow {
+	if o == nil && !s.n.Table.Sliced() && (usual.isNarrow || usual.primary != nil && decides(usual.primary.spans, s.n.Filter)) {
 		o, by = usual.primary, physical.KeyOrder
 	}
 	switch {
@@ -188,7 +190,7 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 }
 
 // keepsWholeGroups reports whether the conditions of the scan keep either all or none of the entries that a
-// group of the goal has in the spans of an option. The group's first entry then speaks for the others.
+// group of the goal has in the spans of an option, or else its first ones. The group's first entry then speaks for the others.
 func (s *scanner) keepsWholeGroups(o *option, g goal) bool {
 	grouped := logical.Set{}
 	for _, k := range g.keys[:g.groups] {
@@ -197,11 +199,36 @@ func (s *scanner) keepsWholeGroups(o *option, g goal) bool {
 		}
 	}
 	for i, cond := range s.n.Filter {
+		if g.groups < len(g.keys) && s.endsOrder(cond, g.keys[g.groups]) {
+			continue
+		}
 		if !decidesAt(o.spans, i) && (!grouped.Covers(cond) || isUnrepeatable(cond) || logical.TellsEqualsApart(cond)) {
 			return false
 		}
 	}
 	return true
+}
+
+// endsOrder reports whether a condition keeps just the rows up to some value of a sort key, as "due <= now()" does.
+func (s *scanner) endsOrder(cond expr.Expr, k physical.SortKey) bool {
+	call, _ := cond.(expr.Call)
+	sig := function.ByID(call.Func)
+	column, isColumn := k.Expr.(expr.Column)
+	if !isColumn || sig == nil || sig.Routine != 0 || len(call.Args) != 2 || !expr.Equal(call.Args[0], column) || !expr.IsConstant(call.Args[1]) {
+		return false
+	}
+	a, b := column.T.ID, call.Args[1].Type().ID
+	isPlain := logical.IsInteger(a) && logical.IsInteger(b) || a == b && (a == types.Timestamptz || a == types.Timestamp || a == types.Date)
+	isNotNull := func(ordinal int) bool {
+		return ordinal >= 0 && s.n.ColumnID(ordinal) == column.Index && s.n.Table.Columns[ordinal].NotNull
+	}
+	if !isPlain || isUnrepeatable(cond) || k.NullsFirst && !slices.ContainsFunc(s.n.Ordinals, isNotNull) {
+		return false
+	}
+	if k.Desc {
+		return sig.Name == ">" || sig.Name == ">="
+	}
+	return sig.Name == "<" || sig.Name == "<="
 }
 
 // multipliesLists reports whether the lists for the first columns of a span may have too many combinations.
