@@ -37,7 +37,7 @@ func (s *Session) auditRestore(changes iter.Seq2[string, string]) {
 		for action, object := range changes {
 			s.trail(values).Restored(action, object)
 		}
-		s.runner.AuditRollback()
+		s.runner.Tx.AuditRollback()
 	}
 }
 
@@ -150,7 +150,7 @@ func (s *Session) logRun(p *portal, x stats.Execution, err error, isSlow bool) {
 		// Only log_statement needs the whole text, which an audit could otherwise not rely on.
 		line.Text = audit.Shorten(line.Text, stats.MaxText)
 	} else if p.isLogged = true; err == nil {
-		s.runner.AuditRollback()
+		s.runner.Tx.AuditRollback()
 	}
 	s.trail(p.settings).Statement(&line)
 }

@@ -57,9 +57,9 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 // copyRows runs a COPY, commits it if last is set, and returns the number of its rows.
 func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *ast.Copy, last bool, w *pgwire.Writer) (rows int64, err error) {
 	isProvisional := tree.From && !dump.Handles(tree, s.hasRelation) && s.runner.Vars.Values().CopyFromAtomic &&
-		s.runner.MayCopyProvisionally(st) && !ddl.LoadsDump(s.runner.Setting)
+		s.runner.MayCopyProvisionally(st) && !ddl.LoadsDump(s.runner.Identity.Setting)
 	if !isProvisional {
-		if err := s.runner.SyncCatalog(ctx); err != nil {
+		if err := s.runner.Tx.SyncCatalog(ctx); err != nil {
 			return 0, err
 		}
 	}
@@ -81,7 +81,7 @@ func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *a
 	if err != nil {
 		return 0, err
 	}
-	return rows, s.runner.CommitIfLast(ctx, last)
+	return rows, s.runner.Tx.CommitIfLast(ctx, last)
 }
 
 func (s *Session) dumpSession() *dump.Session {
@@ -96,7 +96,7 @@ func (s *Session) dumpSession() *dump.Session {
 // if last is set. What is wrong with the options or the table is said before the client is asked for
 // data. With copy_from_atomic = off, the rows are committed in pieces.
 func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options copyio.Options, in *copyInput, last bool, w *pgwire.Writer) (rows int64, err error) {
-	plan, err := s.runner.PlanCopyFrom(ctx, st)
+	plan, err := s.runner.Plans.PlanCopyFrom(ctx, st)
 	if err == nil && in.isKeeping() {
 		err = s.runner.BeginCopy(ctx, plan)
 	}
@@ -104,11 +104,11 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 		return 0, err
 	}
 	// As in PostgreSQL, a missing privilege is reported before anything else.
-	if err := s.runner.Authorize(plan.Prepared); err != nil {
+	if err := s.runner.Identity.Authorize(plan.Prepared); err != nil {
 		return 0, err
 	}
 	source := &copySource{in: in, inPieces: !s.runner.Vars.Values().CopyFromAtomic}
-	if source.inPieces && s.runner.HasOtherStatements() {
+	if source.inPieces && s.runner.Tx.HasOtherStatements() {
 		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
 	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), s.runner.ValuesNow()); err != nil {
@@ -126,7 +126,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 	}()
 	for {
 		n, err := s.copyPiece(ctx, plan, source, options, w)
-		if err == nil && n > 0 && ddl.LoadsDump(s.runner.Setting) {
+		if err == nil && n > 0 && ddl.LoadsDump(s.runner.Identity.Setting) {
 			err = s.dumpSession().ProtectLoaded(ctx, plan.Copy.Table.ID)
 		}
 		if rows += n; err != nil {
@@ -135,7 +135,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 		if !source.more {
 			break
 		}
-		if err := s.runner.CommitPiece(ctx); err != nil {
+		if err := s.runner.Tx.CommitPiece(ctx); err != nil {
 			return 0, err
 		}
 		committed = rows
@@ -149,7 +149,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 	if warning := source.reader.Warning(); warning != nil {
 		s.runner.Notice(warning)
 	}
-	return rows, source.withCommitLine(s.runner.CommitIfLast(ctx, last))
+	return rows, source.withCommitLine(s.runner.Tx.CommitIfLast(ctx, last))
 }
 
 // copyPiece inserts the rows that the source gives until it ends.
@@ -207,7 +207,7 @@ func (s *copySource) withCommitLine(err error) error {
 
 // nextPiece returns the plan of the next piece.
 func (s *Session) nextPiece(ctx context.Context, st *statement.Statement, last *statement.Plan) (*statement.Plan, error) {
-	p, err := s.runner.PlanCopyFrom(ctx, st)
+	p, err := s.runner.Plans.PlanCopyFrom(ctx, st)
 	if err != nil {
 		return nil, err
 	}
@@ -362,5 +362,5 @@ func (s *Session) sendCopyRows(e *statement.Execution, out *copyio.Writer, isBin
 }
 
 func (s *Session) hasRelation(namespace, name string) bool {
-	return s.runner.View().Relation(namespace, name) != 0
+	return s.runner.Tx.View().Relation(namespace, name) != 0
 }

@@ -56,7 +56,7 @@ func (in *copyInput) next() (data []byte, err error) {
 // copyProvisionally is copyFrom for an autocommit statement that has not brought its catalog up to date.
 func (s *Session) copyProvisionally(ctx context.Context, st *statement.Statement, options copyio.Options, w *pgwire.Writer) (int64, error) {
 	spare := spareInputs.Get().(*[]byte) //nolint:errcheck // the pool holds nothing else
-	in := &copyInput{kept: *spare, confirm: func() error { return s.runner.CurrentTxn().Confirm(ctx) }}
+	in := &copyInput{kept: *spare, confirm: func() error { return s.runner.Tx.CurrentTxn().Confirm(ctx) }}
 	defer func() {
 		if cap(in.kept) <= maxKeptInput {
 			*spare = in.kept[:0]
@@ -69,7 +69,7 @@ func (s *Session) copyProvisionally(ctx context.Context, st *statement.Statement
 		return rows, err
 	}
 	in.confirm, in.replay = nil, in.kept
-	if err := s.runner.SyncCatalog(ctx); err != nil {
+	if err := s.runner.Tx.SyncCatalog(ctx); err != nil {
 		return 0, err
 	}
 	return s.copyFrom(ctx, st, options, in, true, w)

@@ -26,7 +26,7 @@ func (s *Session) asExecuted(ctx context.Context, p *portal, st *ast.CreateTable
 	if err != nil {
 		return nil, err
 	}
-	plan, err := s.runner.Plan(inner)
+	plan, err := s.runner.Plans.Plan(inner)
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 }
 
 // View returns the catalog of the session's database.
-func (d *Direct) View() *catalog.View { return d.s.runner.View() }
+func (d *Direct) View() *catalog.View { return d.s.runner.Tx.View() }
 
 // CheckTimes returns a function that says why rows at a time would be lost in t, or nil if they are safe at all
 // times. The function takes a value of the time column, which is a timestamp.
@@ -68,7 +68,7 @@ func (d *Direct) SetWorkers(n int) { d.s.runner.SetWorkers(n) }
 type PlanPool = statement.PlanPool
 
 // SharePlans makes Rows, Scan and Copy take their plans from a pool, and leave them there.
-func (d *Direct) SharePlans(pool *PlanPool) { d.sharing = d.s.runner.SharePlans(pool) }
+func (d *Direct) SharePlans(pool *PlanPool) { d.sharing = d.s.runner.Plans.Share(pool) }
 
 // Exec runs a query string of one or more statements, and discards their results.
 func (d *Direct) Exec(ctx context.Context, text string) error {
@@ -130,7 +130,7 @@ func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, e
 func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns []*vector.Vector) error {
 	return d.run(ctx, text, nil, func(ctx context.Context, p *portal) error {
 		s := d.s
-		insert, err := s.runner.PlanCopyFrom(ctx, p.statement)
+		insert, err := s.runner.Plans.PlanCopyFrom(ctx, p.statement)
 		if err != nil {
 			return err
 		}

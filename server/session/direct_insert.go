@@ -32,7 +32,7 @@ type TableRows struct {
 // NeedsPlan reports whether an insert into some columns of a table has to evaluate or check anything
 // that the planner derives, such as a default, a cast, a policy or a trigger.
 func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
-	a, err := d.s.runner.Authority()
+	a, err := d.s.runner.Identity.Authority()
 	if err != nil || !d.s.runner.Vars.Values().Shortcuts {
 		return true
 	}
@@ -54,12 +54,12 @@ func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) error {
 	// The text only names the statement in the statistics and in pg_stat_activity.
 	return d.run(ctx, `COPY "tables of a write request" FROM STDIN`, nil, func(ctx context.Context, _ *portal) error {
-		d.s.runner.CountQuery()
+		d.s.runner.Tx.CountQuery()
 		drain := func(e *statement.Execution) error { return d.insertEach(e.Context, tables) }
 		if _, err := d.s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: withoutOperators}, statement.Sink{Drain: drain}); err != nil {
 			return err
 		}
-		return d.s.runner.CommitIfLast(ctx, true)
+		return d.s.runner.Tx.CommitIfLast(ctx, true)
 	})
 }
 
@@ -67,7 +67,7 @@ func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) erro
 var withoutOperators = &statement.Plan{Prepared: &planner.Prepared{Tag: "COPY", Writes: true}}
 
 func (d *Direct) insertEach(q *op.Context, tables iter.Seq[TableRows]) error {
-	s, t := d.s, d.s.runner.CurrentTxn()
+	s, t := d.s, d.s.runner.Tx.CurrentTxn()
 	s.runner.ExpectOnlyInserts()
 	store, source := executor.Over(t), new(vectorSource)
 	for rows := range tables {
@@ -100,7 +100,7 @@ func insertRows(q *op.Context, source *vectorSource, store write.Store, t *schem
 
 // checkInsert makes the checks of the planner. The transaction notices later changes of the table.
 func (d *Direct) checkInsert(rows TableRows) error {
-	a, err := d.s.runner.Authority()
+	a, err := d.s.runner.Identity.Authority()
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func (d *Direct) InSnapshot(ctx context.Context, use func() error) error {
 func (d *Direct) control(ctx context.Context, text string, st ast.Stmt) error {
 	r := d.s.runner
 	r.EnterStatement(text, 0, true, d.w)
-	_, err := r.Control(ctx, st)
+	_, err := r.Tx.Control(ctx, st)
 	if r.LeaveStatement(); err != nil {
 		err = r.Fail(err, text)
 	}
@@ -43,10 +43,10 @@ func (d *Direct) control(ctx context.Context, text string, st ast.Stmt) error {
 // Snapshot returns the open transaction, which must be REPEATABLE READ, with its snapshot taken. The caller
 // may ask it what has changed, and passes its errors to Translate.
 func (d *Direct) Snapshot(ctx context.Context) (*txn.Txn, error) {
-	if t := d.s.runner.CurrentTxn(); t != nil && t.ReadTS() != 0 {
+	if t := d.s.runner.Tx.CurrentTxn(); t != nil && t.ReadTS() != 0 {
 		return t, nil
 	}
-	t, err := d.s.runner.TxnAtSnapshot(ctx)
+	t, err := d.s.runner.Tx.TxnAtSnapshot(ctx)
 	return t, d.Translate(err)
 }
 
@@ -60,7 +60,7 @@ func (d *Direct) Translate(err error) error {
 
 // MaySelect reports whether the session's role may name a table and read all its columns.
 func (d *Direct) MaySelect(t *schema.Table) bool {
-	a, err := d.s.runner.Authority()
+	a, err := d.s.runner.Identity.Authority()
 	if err != nil {
 		return false
 	}
@@ -75,7 +75,7 @@ func (d *Direct) MaySelect(t *schema.Table) bool {
 
 // IsRestricted reports whether the policies of a table apply to the session's role.
 func (d *Direct) IsRestricted(t *schema.Table) bool {
-	a, err := d.s.runner.Authority()
+	a, err := d.s.runner.Identity.Authority()
 	return err != nil || privilege.RowSecurityApplies(a.View, a.Current.ID, t)
 }
 

@@ -50,7 +50,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	var plan *statement.Plan
 	var profile *executor.Profile
 	if st.Analyze {
-		s.runner.CommitLate() // its commit comes behind the printing of its plan
+		s.runner.Tx.CommitLate() // its commit comes behind the printing of its plan
 		err = s.retryPortal(ctx, p, func() (err error) {
 			plan, profile, err = s.analyze(ctx, inner, p, &o)
 			return err
@@ -65,7 +65,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if err != nil {
 		return err
 	}
-	if err := s.runner.CommitIfLast(ctx, st.Analyze && last); err != nil {
+	if err := s.runner.Tx.CommitIfLast(ctx, st.Analyze && last); err != nil {
 		return err
 	}
 	rows := [][]string{{strings.Join(lines, "\n")}} // of a document
@@ -81,12 +81,12 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 // planExplained returns the plan of a statement that EXPLAIN does not run.
 func (s *Session) planExplained(st *statement.Statement, o *explaining) (*statement.Plan, error) {
 	began := time.Now()
-	p, err := s.runner.Plan(st)
+	p, err := s.runner.Plans.Plan(st)
 	if err != nil {
 		return nil, err
 	}
 	o.planning = time.Since(began)
-	if err := s.runner.Authorize(p.Prepared); err != nil {
+	if err := s.runner.Identity.Authorize(p.Prepared); err != nil {
 		return nil, err
 	}
 	for _, n := range p.Notices {
@@ -160,7 +160,7 @@ func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *porta
 
 // printPlan returns the lines of a plan; profile is nil when it was not run.
 func (s *Session) printPlan(ctx context.Context, plan *planner.Prepared, p *portal, o explaining, profile *executor.Profile) ([]string, error) {
-	t, err := s.runner.TxnAtSnapshot(ctx)
+	t, err := s.runner.Tx.TxnAtSnapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -170,12 +170,12 @@ func (s *Session) printPlan(ctx context.Context, plan *planner.Prepared, p *port
 	}
 	defer q.Close()
 	shards := s.shards(q, t)
-	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count, HidesRows: s.runner.HidesCounts(plan)}
+	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count, HidesRows: s.runner.Identity.HidesCounts(plan)}
 	if n, ok := plan.Plan.(*physical.Precompute); ok && !options.HidesRows {
 		_ = values.AddParams(q, n) // without them, the scans count all their shards
 	}
 	if o.costs {
-		tables := s.runner.Estimates()
+		tables := s.runner.Plans.Estimates()
 		if options.HidesRows {
 			tables.Statistics = nil // the samples have hidden rows, which is why pg_stats omits them too
 		}

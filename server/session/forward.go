@@ -82,9 +82,9 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 	// A function could use the session's other portals.
 	ok := s.guesses != nil && isForwardable(p.statement.AST) && (len(s.portals) == 0 || len(s.portals) == 1 && s.portals[p.name] == p)
 	if ok {
-		f, ok = s.runner.PlanToForward(p.statement, p.params)
+		f, ok = s.runner.Forwarder.Plan(p.statement, p.params)
 	}
-	if !ok || limit > 0 && f.Plan.Fields != nil || !s.runner.IsAsDescribed(f.Plan) {
+	if !ok || limit > 0 && f.Plan.Fields != nil || !s.runner.Description.Fits(f.Plan) {
 		return s.query(ctx, p, limit, last, w)
 	}
 	guess := &s.guesses[(p.statement.Described.Fingerprint+uint64(s.runner.CurrentDatabase()))%uint64(len(s.guesses))]
@@ -127,16 +127,16 @@ func isForwardable(st ast.Stmt) bool {
 func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardable, guess *forwardGuess, last bool, w *pgwire.Writer) error {
 	r := s.runner
 	data := wire.Writer{B: make([]byte, 0, 512+len(p.statement.Text))}
-	data.Bytes(r.Identity())
-	r.WriteOrigin(&data)
+	data.Bytes(r.Forwarder.WorkerIdentity())
+	r.Forwarder.WriteOrigin(&data)
 	writeRequest(&data, r.Backend.State().Query, p, f.Plan, w.IsSimple())
 	if len(data.B) > maxForwardedBytes {
 		return txn.ErrNotForwarded
 	}
-	if err := r.Confirm(); err != nil { // the manager may have used its own leaders for this request
+	if err := r.Confirmation.Confirm(); err != nil { // the manager may have used its own leaders for this request
 		return err
 	}
-	job, err := r.NewJob(ctx, f.Plan)
+	job, err := r.Forwarder.NewJob(ctx, f.Plan)
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardabl
 	result, tag := pgwire.CutTag(replies)
 	if w.Replay(result); err == nil {
 		// After autocommit, this session's own transaction is empty. It ends too, even if the statement has been cancelled meanwhile.
-		err = r.CommitIfLast(ctx, last)
+		err = r.Tx.CommitIfLast(ctx, last)
 	}
 	if err == nil {
 		r.SendNotices()

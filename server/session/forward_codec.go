@@ -114,7 +114,7 @@ func (s *Session) writeOutcome(w *wire.Writer, p *portal, replies []byte, failur
 		}
 		w.Int(int64(failure.Pos))
 	} else if isLent {
-		s.runner.WriteEffects(w)
+		s.runner.Worker.WriteEffects(w)
 	}
 }
 
@@ -131,7 +131,7 @@ func (s *Session) readOutcome(r *wire.Reader, p *portal, isLent bool) (replies [
 	s.runner.SendNotices() // those of the parser come first
 	if replies = r.Bytes(); !r.Bool() {
 		if p.done = true; isLent {
-			err = s.runner.ReadEffects(r)
+			err = s.runner.Forwarder.ReadEffects(r)
 		}
 		return replies, cmp.Or(err, r.Done())
 	}

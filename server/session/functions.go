@@ -36,7 +36,9 @@ var _ op.System = functions{}
 // Set is op.System's: the catalogs' sets and pg_listening_channels.
 func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
 	if f.s.isWorker {
-		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error { return f.s.runner.NeedOrigin() }
+		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+			return f.s.runner.Worker.NeedOrigin()
+		}
 	}
 	if sig := function.ByID(id); sig != nil && sig.Name == "pg_listening_channels" {
 		return f.s.listeningChannels
@@ -151,7 +153,7 @@ func (f functions) function(id function.ID, sig *function.Signature) func(*op.Co
 		}
 		var t *txn.Txn
 		if xact {
-			t = f.s.runner.CurrentTxn()
+			t = f.s.runner.Tx.CurrentTxn()
 		}
 		if strings.HasPrefix(sig.Name, "pg_try") {
 			ok, err := a.Lock(q.Go, t, key, shared, replica.SkipLocked, 0)
@@ -183,7 +185,7 @@ func (f functions) CallRoutine(q *op.Context, site *system.RoutineSite, args []v
 
 // rollupFunctions returns the functions by which the running statement reads continuous aggregates.
 func (f functions) rollupFunctions() rollup.Functions {
-	return rollup.Functions{Txn: f.s.runner.CurrentTxn(), Catalog: f.s.runner.View(), Service: f.s.runner.Engine.Rollups}
+	return rollup.Functions{Txn: f.s.runner.Tx.CurrentTxn(), Catalog: f.s.runner.Tx.View(), Service: f.s.runner.Engine.Rollups}
 }
 
 // runningIDs is pg_snapshot_xip.

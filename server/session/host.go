@@ -14,30 +14,42 @@ import (
 )
 
 func (s *Session) forMaintenance() maintenance.Session {
-	return maintenance.Session{Runner: s.runner, Engine: s.runner.Engine}
+	r := s.runner
+	return maintenance.Session{Runner: r, Tx: &r.Tx, Identity: &r.Identity, Temporary: &r.Temporary, Engine: r.Engine}
 }
 
 func (s *Session) forTimescale() timescale.Session {
-	return timescale.Session{Runner: s.runner, Engine: s.runner.Engine, Routines: s.runner.Routines}
+	r := s.runner
+	return timescale.Session{Runner: r, Tx: &r.Tx, Identity: &r.Identity, Plans: &r.Plans, Engine: r.Engine, Routines: r.Routines}
 }
 
 func (s *Session) forUndo() undo.Session {
 	r := s.runner
-	return undo.Session{Runner: r, Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Routines: r.Routines}
+	return undo.Session{
+		Runner: r, Tx: &r.Tx, Identity: &r.Identity, Plans: &r.Plans,
+		Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Routines: r.Routines,
+	}
 }
 
 func (s *Session) forDump() *dump.Session {
 	r := s.runner
 	return &dump.Session{
-		Runner: r, Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Task: r.Backend.Task, Advisory: r.Advisory,
+		Runner: r, Tx: &r.Tx, Identity: &r.Identity, Plans: &r.Plans,
+		Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Task: r.Backend.Task, Advisory: r.Advisory,
 		Timescale: s.forTimescale(), Indexes: s.indexes, SendRows: s.copyPlanTo,
 	}
 }
 
-// catalogSession joins the two halves of syscat.Session.
+// catalogSession joins the types that each have some methods of syscat.Session.
 type catalogSession struct {
 	*statement.Runner
+	*statement.Transaction
+	*statement.Identity
 	*Session
+}
+
+func newCatalogSession(s *Session) catalogSession {
+	return catalogSession{s.runner, &s.runner.Tx, &s.runner.Identity, s}
 }
 
 // sessionHost is the session as its Runner sees it.

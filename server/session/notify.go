@@ -35,7 +35,7 @@ type duePayloads struct {
 
 // seesDuePayloads reports whether the current role may select all due_by values of the tables that share a channel.
 func (s *Session) seesDuePayloads(channel string) bool {
-	a, err := s.runner.Authority()
+	a, err := s.runner.Identity.Authority()
 	if err != nil || a.IsSuperuser {
 		return err == nil
 	}

@@ -79,7 +79,7 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 		}
 		return nil, nil
 	}
-	p, err := s.runner.Plan(st)
+	p, err := s.runner.Plans.Plan(st)
 	if p == nil || err != nil {
 		return nil, err
 	}
@@ -89,12 +89,12 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 // Parse makes a prepared statement.
 func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32, mayRepeat bool) error {
 	s.runner.Vars.Refresh()
-	s.runner.ForgetDescription()
+	s.runner.Description.Forget()
 	if s.runner.Prepared.Lookup(name) != nil && name != "" {
 		return s.runner.Fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
 	if name != "" { // withdrawing the reply would not take the statement back
-		if err := s.runner.Settle(nil); err != nil {
+		if err := s.runner.Confirmation.Settle(nil); err != nil {
 			return s.runner.Fail(err, "")
 		}
 	}
@@ -112,17 +112,17 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32, m
 		if err := s.runner.CheckAllowed(st.AST); err != nil {
 			return s.failBeforeRun(st, err, text)
 		}
-		s.runner.BeginImplicit() // literals may be now, the start of the transaction
+		s.runner.Tx.BeginImplicit() // literals may be now, the start of the transaction
 		// The client is told the result columns, which must not be those of an outdated table.
 		if statement.IsPlanned(st.Subject().AST) {
-			if err := s.runner.SyncCatalogForParse(ctx, mayRepeat && isForwardable(st.AST)); err != nil {
+			if err := s.runner.Description.SyncCatalogForParse(ctx, mayRepeat && isForwardable(st.AST)); err != nil {
 				return s.runner.Fail(err, text)
 			}
 			if err := s.runner.AdmitPlanning(ctx, st); err != nil {
 				return s.runner.Fail(err, text)
 			}
 		}
-		if err := s.runner.ResolveParameters(st); err != nil {
+		if err := s.runner.Plans.ResolveParameters(st); err != nil {
 			return s.failBeforeRun(st, err, text)
 		}
 	} else {
@@ -139,7 +139,7 @@ func (s *Session) typesOf(oids []uint32) (list []types.Type, _ error) {
 	for _, oid := range oids {
 		t, ok := types.ByOID(oid)
 		if !ok {
-			t, ok = s.runner.View().TypeByOID(oid)
+			t, ok = s.runner.Tx.View().TypeByOID(oid)
 		}
 		if !ok && oid != 0 {
 			return nil, sqlerr.NotSupported("parameter type with OID %d", oid)
@@ -155,7 +155,7 @@ func (s *Session) typesOf(oids []uint32) (list []types.Type, _ error) {
 // parseOne returns the statement of a Parse message. Its tree is nil if the text has none.
 func (s *Session) parseOne(name, text string) (*statement.Statement, error) {
 	if name == "" {
-		if st := s.runner.RecallText(text); st != nil {
+		if st := s.runner.Plans.RecallText(text); st != nil {
 			return st, nil
 		}
 	}
@@ -171,7 +171,7 @@ func (s *Session) parseOne(name, text string) (*statement.Statement, error) {
 		st.AST, st.Described = list[0].AST, describeForStats(&list[0])
 		st.Start, st.End = list[0].Pos, list[0].Pos+len(list[0].Source)
 		if name == "" && len(list[0].Notices) == 0 {
-			s.runner.NoteText(st)
+			s.runner.Plans.NoteText(st)
 		}
 	}
 	return st, nil
@@ -197,13 +197,13 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 	}
 	_, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
-	if err := s.runner.CheckAllowed(st.AST); err != nil || (st.AST == nil && s.runner.Status() == statement.Failed) {
+	if err := s.runner.CheckAllowed(st.AST); err != nil || (st.AST == nil && s.runner.Tx.Status() == statement.Failed) {
 		return s.failBeforeRun(st, statement.ErrAborted(), "")
 	}
-	s.runner.BeginImplicit() // parameters may be now, the start of the transaction
+	s.runner.Tx.BeginImplicit() // parameters may be now, the start of the transaction
 	p := &portal{name: b.Portal, statement: st, at: s.runner.Engine.Clock()}
 	if err := s.bind(p, b); err != nil {
-		if s.runner.IsDescriptionOutdated(ctx) { // for example, a parameter is a new label of an enum
+		if s.runner.Description.IsOutdated(ctx) { // for example, a parameter is a new label of an enum
 			return pgwire.ErrRepeat
 		}
 		return s.failBeforeRun(st, err, st.Text)
@@ -227,7 +227,7 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 
 func (s *Session) bind(p *portal, b pgwire.Bind) error {
 	st := p.statement
-	_, err := s.runner.Plan(st)
+	_, err := s.runner.Plans.Plan(st)
 	if err != nil {
 		return err
 	}
@@ -342,13 +342,13 @@ func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32,
 
 // described returns the result columns for Describe.
 func (s *Session) described(ctx context.Context, st *statement.Statement) (columns []pgwire.Column, err error) {
-	if _, err = s.runner.Plan(st); err == nil {
+	if _, err = s.runner.Plans.Plan(st); err == nil {
 		columns, err = s.columns(st)
 	}
-	if err != nil && s.runner.IsDescriptionOutdated(ctx) {
+	if err != nil && s.runner.Description.IsOutdated(ctx) {
 		return nil, pgwire.ErrRepeat
 	}
-	if err == nil && columns != nil && s.runner.Status() == statement.Failed {
+	if err == nil && columns != nil && s.runner.Tx.Status() == statement.Failed {
 		err = statement.ErrAborted()
 	}
 	if err != nil {
@@ -368,7 +368,7 @@ func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Col
 	if p.declared != nil && p.cursor != nil {
 		// The portal's statement is the DECLARE, which has no columns. The client asks for those
 		// of the cursor.
-		if s.runner.Status() == statement.Failed {
+		if s.runner.Tx.Status() == statement.Failed {
 			return nil, nil, s.runner.Fail(statement.ErrAborted(), "")
 		}
 		return p.cursor.columns, nil, nil

@@ -17,20 +17,20 @@ import (
 
 // mayCommit reports whether a procedure that the client calls now may end the transaction.
 func (s *Session) mayCommit() bool {
-	return s.runner.Status() == statement.Implicit && !s.runner.InScript()
+	return s.runner.Tx.Status() == statement.Implicit && !s.runner.InScript()
 }
 
 // doStatement runs a DO that the client has sent.
 func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last bool) error {
 	return s.retryPortal(ctx, p, func() error {
-		s.runner.DeferConfirmation()
+		s.runner.Confirmation.Defer()
 		if err := s.runner.BeginWithoutPlan(ctx); err != nil {
 			return err
 		}
 		if err := s.runner.Routines.RunBlock(ctx, st, s.mayCommit()); err != nil {
 			return err
 		}
-		return s.runner.CommitIfLast(ctx, last)
+		return s.runner.Tx.CommitIfLast(ctx, last)
 	})
 }
 
@@ -38,7 +38,7 @@ func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last b
 func (s *Session) callStatement(ctx context.Context, p *portal, plan *statement.Plan, inputs []vector.Datum, last bool, w *pgwire.Writer) error {
 	row, err := callProcedure(ctx, s, plan.Prepared, inputs, s.mayCommit())
 	if err == nil {
-		err = s.runner.CommitIfLast(ctx, last)
+		err = s.runner.Tx.CommitIfLast(ctx, last)
 	}
 	if err != nil {
 		return err

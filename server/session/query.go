@@ -29,7 +29,7 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 		}
 		return nil
 	}
-	if st := s.runner.RecallText(text); st != nil {
+	if st := s.runner.Plans.RecallText(text); st != nil {
 		if err := s.execute(ctx, &portal{statement: st}, 0, true, w); err != nil {
 			return s.runner.Fail(err, text)
 		}
@@ -57,7 +57,7 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 		p.statement.Described, p.statement.IsWholeText = describeForStats(&next), script.Len == 1
 		p.statement.Start, p.statement.End = next.Pos, next.Pos+len(next.Source)
 		if len(script.Notices) == 0 {
-			s.runner.NoteText(p.statement)
+			s.runner.Plans.NoteText(p.statement)
 		}
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
@@ -84,7 +84,7 @@ func (s *Session) Execute(ctx context.Context, name string, limit uint32, w *pgw
 		w.Empty()
 		return nil
 	}
-	defer s.runner.ForgetDescription()
+	defer s.runner.Description.Forget()
 	err := s.execute(ctx, p, limit, w.SyncFollows(), w)
 	if err == nil || errors.Is(err, pgwire.ErrRepeat) {
 		return err
@@ -101,7 +101,7 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 		return err
 	}
 	if _, isCommit := p.statement.AST.(*ast.Commit); !isCommit && !mayDeferConfirmation(p.statement.AST) {
-		if err := s.runner.Settle(nil); err != nil {
+		if err := s.runner.Confirmation.Settle(nil); err != nil {
 			return err
 		}
 	}
@@ -123,10 +123,10 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	}()
 	err := s.runner.WithCause(ctx, s.dispatch(ctx, p, limit, last, w))
 	if err != nil || last {
-		err = s.runner.Settle(err)
+		err = s.runner.Confirmation.Settle(err)
 	}
 	if hasReturned = true; errors.Is(err, pgwire.ErrRepeat) {
-		s.runner.UncountStatement()
+		s.runner.Tx.UncountStatement()
 		return err
 	}
 	s.endExecution(p, measured, began, err)
@@ -181,7 +181,7 @@ func (s *Session) again(p *portal, w *pgwire.Writer) error {
 // query runs a planned statement.
 func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
 	if statement.DropsConcurrently(p.statement.AST) {
-		plan, err := s.runner.PlanWithoutLocks(ctx, p.statement)
+		plan, err := s.runner.Plans.PlanWithoutLocks(ctx, p.statement)
 		if err == nil {
 			err = maintenance.PrepareDrop(ctx, s.forMaintenance(), plan.Plan)
 		}
@@ -191,7 +191,7 @@ func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool,
 	}
 	return s.retryPortal(ctx, p, func() error {
 		if mayDeferConfirmation(p.statement.AST) {
-			s.runner.DeferConfirmation()
+			s.runner.Confirmation.Defer()
 		}
 		return s.attempt(ctx, p, limit, last, w)
 	})
@@ -234,7 +234,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		rows int64
 	)
 	accept := func(plan *statement.Plan) (how statement.Opening, err error) {
-		if !s.runner.IsAsDescribed(plan) {
+		if !s.runner.Description.Fits(plan) {
 			return how, pgwire.ErrRepeat
 		}
 		how.Params, columns, isAccepted = p.params, plan.Columns(), true
@@ -258,7 +258,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		switch {
 		case err != nil || isSuspendable:
 			return err
-		case c.held != nil && s.runner.IsAutocommit():
+		case c.held != nil && s.runner.Tx.IsAutocommit():
 			late = c.held
 		default:
 			if rows, err = c.drain(ctx, w); err != nil {
@@ -274,7 +274,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	}
 	plan, err := s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement, Params: p.params}, sink)
 	switch {
-	case err != nil && !isAccepted && ctx.Err() == nil && s.runner.IsDescriptionOutdated(ctx):
+	case err != nil && !isAccepted && ctx.Err() == nil && s.runner.Description.IsOutdated(ctx):
 		return pgwire.ErrRepeat // the types of the parameters may be at fault
 	case err != nil:
 		return err
@@ -304,7 +304,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 // lifetimeOfPortal chooses how a plan runs whose client fetches so many rows at a time.
 func (s *Session) lifetimeOfPortal(plan *statement.Plan, params []vector.Datum, rows int64) statement.Lifetime {
 	if plan.Writes || plan.Routines {
-		s.runner.CommitLate()
+		s.runner.Tx.CommitLate()
 	}
 	if endsWithin(plan.Plan, params, rows) {
 		return statement.Lasting
@@ -341,10 +341,10 @@ func (s *Session) commitPlanned(ctx context.Context, plan *statement.Plan, last 
 	if plan.Reindex != nil {
 		return maintenance.Reindex(ctx, s.forMaintenance(), s.indexes, plan.Reindex)
 	}
-	if !last || s.runner.Status() != statement.Implicit {
+	if !last || s.runner.Tx.Status() != statement.Implicit {
 		return nil
 	}
-	if err := s.runner.Commit(ctx); err != nil || plan.Populate == nil {
+	if err := s.runner.Tx.Commit(ctx); err != nil || plan.Populate == nil {
 		return err
 	}
 	return timescale.Populate(ctx, s.forTimescale(), plan.Populate[0], plan.Populate[1])

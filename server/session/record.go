@@ -41,7 +41,7 @@ func (s *Session) beginExecution(p *portal) stats.Execution {
 	p.isUnrecorded, s.taggedRows = false, 0
 	// The role and the settings are read now, because the statement may change them.
 	p.settings, p.isAudited = s.runner.Vars.Values(), s.isAudited(p.statement.AST)
-	if a, err := s.runner.Authority(); err == nil && x.Role == 0 {
+	if a, err := s.runner.Identity.Authority(); err == nil && x.Role == 0 {
 		x.Role = a.Current.ID
 	}
 	return x

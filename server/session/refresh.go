@@ -24,7 +24,7 @@ func (f refreshFunctions) Function(id function.ID) func(*op.Context, []vector.Da
 
 // CallRoutine is system.RoutineCaller's.
 func (f refreshFunctions) CallRoutine(q *op.Context, site *system.RoutineSite, args []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
-	return f.s.runner.CallAsViewOwner(q, site, args, emit)
+	return f.s.runner.Identity.CallAsViewOwner(q, site, args, emit)
 }
 
 // Manage is system.TableManager's.

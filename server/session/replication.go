@@ -16,11 +16,11 @@ func (s *Session) replicate(ctx context.Context, text string, w *pgwire.Writer) 
 	switch {
 	case err != nil:
 		return err
-	case s.runner.Status() == statement.Failed:
+	case s.runner.Tx.Status() == statement.Failed:
 		return statement.ErrAborted()
 	}
 	began := s.runner.EnterStatement(text, 0, true, w)
-	s.runner.SuspendTransactionTimeout() // a stream lasts as long as its subscriber wants
+	s.runner.Tx.SuspendTimeout() // a stream lasts as long as its subscriber wants
 	defer func() { s.logReplication(text, began, err) }()
 	defer s.runner.LeaveStatement()
 	if err := s.slots.Run(ctx, command, w); err != nil {

@@ -25,7 +25,7 @@ func (r *routineStatement) TreeSize() int64 { return r.statement.TreeSize() }
 
 func (r *routineStatement) Plan(vars udf.Variables) (*udf.Plan, error) {
 	r.statement.Use(vars)
-	p, err := r.s.runner.Plan(r.statement)
+	p, err := r.s.runner.Plans.Plan(r.statement)
 	if err != nil || p == nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (f frameRunner) runOne(st *statement.Statement, vars udf.Variables, limit i
 		return routine.Result{}, err
 	}
 	st.Use(vars)
-	p, err := f.s.runner.Plan(st)
+	p, err := f.s.runner.Plans.Plan(st)
 	if err != nil {
 		return routine.Result{}, err
 	}
@@ -166,7 +166,7 @@ func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, eac
 		}
 	}
 	if needsOrigin(st.AST) {
-		if err := s.runner.NeedOrigin(); err != nil {
+		if err := s.runner.Worker.NeedOrigin(); err != nil {
 			return result, err
 		}
 	}
@@ -175,7 +175,7 @@ func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, eac
 	case *ast.Do:
 		return routine.Result{Tag: "DO"}, s.runner.Routines.RunBlock(f.Context(), tree, f.MayCommit())
 	case *ast.SetTransaction: // must not begin the transaction, which it may follow COMMIT to set up
-		return routine.Result{Tag: "SET"}, s.runner.SetTransaction(f.Context(), tree)
+		return routine.Result{Tag: "SET"}, s.runner.Tx.SetTransaction(f.Context(), tree)
 	case *ast.Declare:
 		if tree.Hold && f.Rules().Restricted {
 			return result, statement.ErrRestrictedOperation("create a cursor WITH HOLD")
@@ -273,7 +273,7 @@ func (f frameRunner) executePrepared(tree *ast.Execute, each routine.RowFunc) (r
 	if err != nil {
 		return routine.Result{}, err
 	}
-	p, err := s.runner.Plan(st)
+	p, err := s.runner.Plans.Plan(st)
 	if err != nil {
 		return routine.Result{}, err
 	}
@@ -286,7 +286,7 @@ func (f frameRunner) declare(st *statement.Statement, d *ast.Declare, vars udf.V
 	s := f.s
 	return f.retryNested(func() error {
 		st.Use(vars)
-		plan, err := s.runner.Plan(st)
+		plan, err := s.runner.Plans.Plan(st)
 		if err != nil {
 			return err
 		}

@@ -106,7 +106,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	if status != nil && !st.IsReplication { // only the connection of a client can replay a worker's replies
 		s.guesses = &e.guesses
 	}
-	s.catalog = catalogSession{s.runner, s}
+	s.catalog = newCatalogSession(s)
 	s.slots = replication.NewSession(s.runner, role.ID)
 	if s.runner.Slots = s.slots; status != nil {
 		s.told = s.reported()
@@ -135,12 +135,12 @@ func (s *Session) Close() {
 // Sync ends the implicit transaction.
 func (s *Session) Sync(ctx context.Context, failed bool, w *pgwire.Writer) error {
 	defer s.tell(w)
-	return s.runner.EndImplicit(ctx, failed)
+	return s.runner.Tx.EndImplicit(ctx, failed)
 }
 
 // TxStatus is the byte of ReadyForQuery.
 func (s *Session) TxStatus() byte {
-	switch s.runner.Status() {
+	switch s.runner.Tx.Status() {
 	case statement.Block:
 		return 'T'
 	case statement.Failed:
@@ -154,7 +154,7 @@ func (s *Session) TxStatus() byte {
 func (s *Session) Patience() (time.Duration, error) {
 	limits := s.runner.Vars.Values()
 	timeout, code, text := limits.IdleSessionTimeout, sqlerr.IdleSessionTimeout, "idle-session"
-	if s.runner.Status() == statement.Block || s.runner.Status() == statement.Failed {
+	if s.runner.Tx.Status() == statement.Block || s.runner.Tx.Status() == statement.Failed {
 		timeout, code, text = limits.IdleInTransactionTimeout, sqlerr.IdleInTransactionTimeout, "idle-in-transaction"
 	}
 	if timeout == 0 {
@@ -173,7 +173,7 @@ func (s *Session) reported() map[string]string {
 	r := map[string]string{}
 	for _, def := range s.runner.Engine.Settings.All() {
 		if def.Reported {
-			r[def.Name], _ = s.runner.Setting(def.Name)
+			r[def.Name], _ = s.runner.Identity.Setting(def.Name)
 		}
 	}
 	return r
@@ -208,7 +208,7 @@ func (s *Session) tell(w *pgwire.Writer) {
 		if !def.Reported {
 			continue
 		}
-		if v, _ := s.runner.Setting(def.Name); s.told[def.Name] != v {
+		if v, _ := s.runner.Identity.Setting(def.Name); s.told[def.Name] != v {
 			s.told[def.Name] = v
 			w.Status(def.Name, v)
 		}

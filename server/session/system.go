@@ -28,7 +28,7 @@ func (s *Session) Cursors() []syscat.Cursor {
 
 // HasFrozenRows is syscat.Session's.
 func (s *Session) HasFrozenRows(ctx context.Context) (bool, error) {
-	ranges, err := s.runner.Engine.Rollups.Frozen(ctx, s.runner.CurrentTxn(), s.runner.View())
+	ranges, err := s.runner.Engine.Rollups.Frozen(ctx, s.runner.Tx.CurrentTxn(), s.runner.Tx.View())
 	return len(ranges) > 0, err
 }
 

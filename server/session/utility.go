@@ -24,14 +24,14 @@ import (
 func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.Writer) (tag string, ok bool, err error) {
 	switch st := p.statement.AST.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.SetTransaction:
-		tag, err = s.runner.Control(ctx, st)
+		tag, err = s.runner.Tx.Control(ctx, st)
 	case *ast.Do:
 		tag, err = "DO", s.doStatement(ctx, p, st, last)
 	case *ast.SetVar:
 		tag, err = s.set(ctx, p, st)
 	case *ast.AlterSystem:
-		if err = s.runner.SyncCatalog(ctx); err == nil {
-			tag, err = "ALTER SYSTEM", s.runner.AlterSystem(ctx, st)
+		if err = s.runner.Tx.SyncCatalog(ctx); err == nil {
+			tag, err = "ALTER SYSTEM", s.runner.Identity.AlterSystem(ctx, st)
 		}
 		if err == nil && !st.Set.Default {
 			s.noteNoEffect(st.Set.Name)
@@ -43,16 +43,16 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 			tag, err = s.discard(ctx, st)
 		}
 	case *ast.Extension:
-		if err = s.runner.SyncCatalog(ctx); err == nil {
+		if err = s.runner.Tx.SyncCatalog(ctx); err == nil {
 			tag, err = maintenance.Extension(s.forMaintenance(), st)
 		}
 	case *ast.SetConstraints:
-		if err = s.runner.SyncCatalog(ctx); err == nil {
-			s.runner.WarnOutsideBlock("SET CONSTRAINTS")
-			tag, err = "SET CONSTRAINTS", s.runner.SetConstraints(ctx, st)
+		if err = s.runner.Tx.SyncCatalog(ctx); err == nil {
+			s.runner.Tx.WarnOutsideBlock("SET CONSTRAINTS")
+			tag, err = "SET CONSTRAINTS", s.runner.Tx.SetConstraints(ctx, st)
 		}
 	case *ast.LockTable:
-		if err = s.runner.SyncCatalog(ctx); err == nil {
+		if err = s.runner.Tx.SyncCatalog(ctx); err == nil {
 			tag, err = "LOCK TABLE", maintenance.LockTable(ctx, s.forMaintenance(), st)
 		}
 	case *ast.Prepare:
@@ -71,25 +71,25 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 			tag, err = s.deallocate(st)
 		}
 	case *ast.Explain:
-		if err = s.runner.SyncCatalog(ctx); err == nil {
+		if err = s.runner.Tx.SyncCatalog(ctx); err == nil {
 			tag, err = "", s.explain(ctx, p, st, last, w)
 		}
 	case *ast.Copy:
 		if run := func() error { return s.copy(ctx, p, st, last, w) }; st.From {
 			err = run() // the client sends its rows once
 		} else {
-			s.runner.CommitLate() // its commit comes behind its rows
+			s.runner.Tx.CommitLate() // its commit comes behind its rows
 			err = s.retryPortal(ctx, p, run)
 		}
 	case *ast.Declare:
-		s.runner.CommitLate() // its commit is not part of it
+		s.runner.Tx.CommitLate() // its commit is not part of it
 		tag, err = "DECLARE CURSOR", s.retryPortal(ctx, p, func() error { return s.declare(ctx, p, st, false) })
 	case *ast.Fetch:
 		tag, err = "", s.fetchStatement(ctx, p, st, w)
 	case *ast.Close:
 		tag, err = s.closeStatement(p, st)
 	case *ast.Vacuum:
-		if err = s.runner.SyncCatalog(ctx); err == nil {
+		if err = s.runner.Tx.SyncCatalog(ctx); err == nil {
 			tag, err = maintenance.Vacuum(ctx, s.forMaintenance(), st)
 		}
 	case *ast.Listen:
@@ -121,31 +121,31 @@ func (s *Session) checkUnrestricted(p *portal) error {
 
 func (s *Session) set(ctx context.Context, p *portal, st *ast.SetVar) (string, error) {
 	if st.Name == "role" || st.Name == "session_authorization" {
-		if err := s.runner.SyncCatalog(ctx); err != nil {
+		if err := s.runner.Tx.SyncCatalog(ctx); err != nil {
 			return "", err
 		}
 	}
 	scope := settings.Session
 	if st.Local {
-		s.runner.WarnOutsideBlock("SET LOCAL")
+		s.runner.Tx.WarnOutsideBlock("SET LOCAL")
 		scope = settings.Local
 	}
 	switch {
 	case st.Default && st.Name == "":
-		s.runner.ResetAll()
+		s.runner.Identity.ResetAll()
 		return "RESET", nil
 	case st.Default:
 		tag := "SET"
 		if text := p.statement.Text[st.Pos:]; len(text) >= 5 && strings.EqualFold(text[:5], "RESET") {
 			tag = "RESET" // RESET x is SET x TO DEFAULT but for its tag
 		}
-		return tag, s.runner.Reset(scope, st.Name)
+		return tag, s.runner.Identity.Reset(scope, st.Name)
 	}
-	text, err := s.runner.SettingText(st)
+	text, err := s.runner.Identity.SettingText(st)
 	if err != nil {
 		return "", err
 	}
-	if err = s.runner.Set(scope, st.Name, text); err == nil {
+	if err = s.runner.Identity.Set(scope, st.Name, text); err == nil {
 		s.noteNoEffect(st.Name)
 	}
 	return "SET", err
@@ -165,12 +165,12 @@ func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 			if settings.IsRole(def.Name) {
 				continue // as PostgreSQL's GUC_NO_SHOW_ALL
 			}
-			v, _ := s.runner.Setting(def.Name)
+			v, _ := s.runner.Identity.Setting(def.Name)
 			rows = append(rows, []string{def.Name, v, def.Description})
 		}
 		return s.sendText(p, w, rows, "SHOW")
 	}
-	v, ok := s.runner.Setting(strings.ToLower(st.Name))
+	v, ok := s.runner.Identity.Setting(strings.ToLower(st.Name))
 	if !ok {
 		return settings.Unknown(st.Name)
 	}
@@ -212,7 +212,7 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 		s.runner.Sequences.Discard()
 	}
 	if what == "ALL" {
-		if s.runner.InBlock() {
+		if s.runner.Tx.InBlock() {
 			return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		s.closeAllPortals()
@@ -221,10 +221,10 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 			return "", err
 		}
 		s.runner.Vars.ResetRoles()
-		s.runner.ResetAll()
+		s.runner.Identity.ResetAll()
 	}
 	if what == "ALL" || what == "TEMP" || what == "TEMPORARY" {
-		if err := s.runner.DiscardTemporary(ctx); err != nil {
+		if err := s.runner.Temporary.Discard(ctx); err != nil {
 			return "", err
 		}
 	}
@@ -233,7 +233,7 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 
 // prepareStatement is PREPARE.
 func (s *Session) prepareStatement(ctx context.Context, p *portal, st *ast.Prepare) error {
-	if err := s.runner.SyncCatalog(ctx); err != nil {
+	if err := s.runner.Tx.SyncCatalog(ctx); err != nil {
 		return err
 	}
 	if s.runner.Prepared.Lookup(st.Name) != nil {
@@ -242,13 +242,13 @@ func (s *Session) prepareStatement(ctx context.Context, p *portal, st *ast.Prepa
 	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, IsSQL: true, Body: st.Text, Described: p.statement.Described}
 	inner.Described.Kind = kindOf(st.Stmt)
 	for _, name := range st.Types {
-		t, err := planner.Type(name, s.runner.PlanOptions(s.runner.View(), nil, nil))
+		t, err := planner.Type(name, s.runner.Plans.Options(s.runner.Tx.View(), nil, nil))
 		if err != nil {
 			return err
 		}
 		inner.ParamTypes = append(inner.ParamTypes, t)
 	}
-	if _, err := s.runner.Plan(inner); err != nil {
+	if _, err := s.runner.Plans.Plan(inner); err != nil {
 		return err
 	}
 	return s.runner.Prepared.Add(st.Name, inner)
@@ -272,7 +272,7 @@ func (s *Session) executeStatement(ctx context.Context, p *portal, st *ast.Execu
 // executeParams computes the arguments of EXECUTE for a prepared statement, and
 // returns their types.
 func (s *Session) executeParams(ctx context.Context, inner *statement.Statement, st *ast.Execute) ([]vector.Datum, []types.Type, error) {
-	plan, err := s.runner.Plan(inner)
+	plan, err := s.runner.Plans.Plan(inner)
 	if plan == nil || err != nil {
 		return nil, nil, err
 	}
@@ -301,7 +301,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 			Pos: arg.Offset(), Expr: &ast.Cast{Node: ast.Node{Pos: arg.Offset()}, X: arg, Type: name},
 		})
 	}
-	prepared, err := planner.Plan(row, s.runner.PlanOptions(s.runner.View(), nil, values))
+	prepared, err := planner.Plan(row, s.runner.Plans.Options(s.runner.Tx.View(), nil, values))
 	if err != nil {
 		return nil, err
 	}

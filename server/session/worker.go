@@ -75,7 +75,7 @@ func (ws *workers) take(identity []byte) (_ *worker, err error) {
 	if s.runner, err = statement.NewWorker(&ws.engine.Engine, sessionHost{s}, identity, w.replies, ws.rows); err != nil {
 		return nil, err
 	}
-	s.catalog, s.slots = catalogSession{s.runner, s}, replication.NewSession(s.runner, 0)
+	s.catalog, s.slots = newCatalogSession(s), replication.NewSession(s.runner, 0)
 	s.runner.Slots = s.slots
 	return w, nil
 }
@@ -126,7 +126,7 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 		g.SetReply(out.B)
 	}
 	var q request
-	leave := r.Visit(g, in, func() error {
+	leave := r.Worker.Visit(g, in, func() error {
 		if p.statement.LastPlan.Definitions() != q.definitions {
 			return errOtherCatalog
 		}
@@ -152,7 +152,7 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 		return err
 	case errors.Is(context.Cause(ctx), txn.ErrNeedsOrigin):
 		reply(verdict{kind: verdictNeedsOrigin}, false, nil)
-	case !isSQL || isAboutNode(failure) || r.View().DefinitionsRev() != q.definitions || errors.Is(context.Cause(ctx), txn.ErrNotForwarded):
+	case !isSQL || isAboutNode(failure) || r.Tx.View().DefinitionsRev() != q.definitions || errors.Is(context.Cause(ctx), txn.ErrNotForwarded):
 		reply(verdict{kind: verdictMiss}, false, nil)
 	default:
 		position, v := failure.Pos, w.judge(nodeWaits) // the origin turns the position into characters
@@ -172,7 +172,7 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 // judge returns the verdict on a statement that has run. nodeWaits is that of its task at its beginning.
 func (w *worker) judge(nodeWaits int64) (v verdict) {
 	r := w.runner
-	if t := r.CurrentTxn(); t != nil {
+	if t := r.Tx.CurrentTxn(); t != nil {
 		v.hasWritten, v.elsewhere = t.HasWrites(), t.GroupElsewhere()
 	}
 	// The manager needs another node only for rows. Any other leader also asks for timestamps, but its query
@@ -197,7 +197,7 @@ func isAboutNode(e *sqlerr.Error) bool {
 // run is Session.execute for a forwarded statement. Its replies are complete before the commit begins.
 func (w *worker) run(ctx context.Context, q *request, p *portal, isLent bool) (err error) {
 	r := w.runner
-	if r.View().DefinitionsRev() > q.definitions {
+	if r.Tx.View().DefinitionsRev() > q.definitions {
 		return errOtherCatalog
 	}
 	ctx, scope := r.WithStatementTimeout(ctx)
@@ -214,18 +214,18 @@ func (w *worker) run(ctx context.Context, q *request, p *portal, isLent bool) (e
 	r.EnterStatement(q.query, p.statement.Described.Fingerprint, !isLent, w.replies)
 	defer r.LeaveStatement()
 	defer p.Close()
-	return r.WithCause(ctx, r.Settle(w.retryPortal(ctx, p, func() error {
+	return r.WithCause(ctx, r.Confirmation.Settle(w.retryPortal(ctx, p, func() error {
 		w.attempts++
-		r.DeferConfirmation()
+		r.Confirmation.Defer()
 		if err := w.attempt(ctx, p, 0, false, w.replies); err != nil {
 			return err
 		}
 		switch {
 		case !isLent:
-			return r.Commit(ctx)
+			return r.Tx.Commit(ctx)
 		case len(w.portals) > 0: // a function has left a cursor open
-			return r.NeedOrigin()
+			return r.Worker.NeedOrigin()
 		}
-		return r.HandBack(ctx)
+		return r.Worker.HandBack(ctx)
 	})))
 }

@@ -15,24 +15,24 @@ func analyzeTables(ctx context.Context, r Session, tables []*schema.Table, all b
 	if err := renewCounts(ctx, r); err != nil {
 		return err
 	}
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	if err != nil {
 		return err
 	}
 	if all {
-		tables = r.View().Tables()
+		tables = r.Tx.View().Tables()
 	}
-	if err := r.OpenDrafts(ctx); err != nil {
+	if err := r.Tx.OpenDrafts(ctx); err != nil {
 		return r.Translate(err)
 	}
-	x, err := r.TxnAtSnapshot(ctx)
+	x, err := r.Tx.TxnAtSnapshot(ctx)
 	if err != nil {
 		return r.Translate(err)
 	}
 	var samples statistics.Pending
 	for _, t := range tables {
 		if t == nil || !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner) ||
-			schema.TemporaryNamespace(t.Namespace) && t.Namespace != r.TemporaryNamespace() {
+			schema.TemporaryNamespace(t.Namespace) && t.Namespace != r.Temporary.Namespace() {
 			continue
 		}
 		err := r.Engine.Statistics.Analyze(ctx, x, t, &samples)
@@ -45,6 +45,6 @@ func analyzeTables(ctx context.Context, r Session, tables []*schema.Table, all b
 			r.Notice(w)
 		}
 	}
-	r.KeepSamples(&samples)
+	r.Tx.KeepSamples(&samples)
 	return nil
 }

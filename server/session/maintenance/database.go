@@ -28,10 +28,10 @@ func VacateDatabase(ctx context.Context, r Session, stmt ast.Stmt) error {
 	var database *schema.Object
 	force := false
 	if drop, ok := stmt.(*ast.Drop); ok && drop.Kind == "DATABASE" {
-		database, force = r.View().DatabaseNamed(drop.Names[0].Parts[0]), drop.Force
-		r.AfterNextCatalogCommit(func() { purgeDroppedDatabase(r, database) })
+		database, force = r.Tx.View().DatabaseNamed(drop.Names[0].Parts[0]), drop.Force
+		r.Tx.AfterNextCatalogCommit(func() { purgeDroppedDatabase(r, database) })
 	} else if alter, ok := stmt.(*ast.Alter); ok && alter.Kind == "DATABASE" && alter.Actions[0].Kind == "RENAME" {
-		database = r.View().DatabaseNamed(alter.Name.Parts[0])
+		database = r.Tx.View().DatabaseNamed(alter.Name.Parts[0])
 	}
 	if database == nil {
 		return nil
@@ -73,7 +73,7 @@ func errDatabaseInUse(name string, sessions int, silent []*monitor.NodeError) er
 
 // checkMayTerminate applies the rules of pg_terminate_backend to all of the sessions.
 func checkMayTerminate(r Session, sessions []monitor.Session) error {
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	if err != nil || a.IsSuperuser {
 		return err
 	}

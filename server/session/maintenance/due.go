@@ -94,7 +94,7 @@ func PrepareDrop(ctx context.Context, r Session, plan physical.Node) error {
 	}
 	for _, after := range drop.Change.Tables {
 		if d, ok := after.Due(); ok && d.Index.State != schema.IndexReady && after.DueSubstitute() == nil {
-			if err := buildDueIndex(ctx, r.Engine, r.Txn().Locking, after.ID); err != nil {
+			if err := buildDueIndex(ctx, r.Engine, r.Tx.Txn().Locking, after.ID); err != nil {
 				return r.Translate(err)
 			}
 		}

@@ -49,7 +49,7 @@ func Extension(r Session, st *ast.Extension) (tag string, err error) {
 	}
 	if !st.Drop {
 		detail, ok := builtIn[name]
-		_, there := r.View().Namespace(st.Schema)
+		_, there := r.Tx.View().Namespace(st.Schema)
 		switch {
 		case name != ownExtension && !ok:
 			return "", sqlerr.New(sqlerr.FeatureNotSupported, "extension \"%s\" is not available", name)

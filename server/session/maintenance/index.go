@@ -53,14 +53,14 @@ func (l *LeftIndexes) take() (list []indexWork) {
 // BuildConcurrently is the rest of CREATE INDEX CONCURRENTLY, whose transaction has given the table an index without
 // entries. Where PostgreSQL leaves an invalid index after a failure, it leaves none.
 func BuildConcurrently(ctx context.Context, r Session, left *LeftIndexes, n *physical.CreateIndex) error {
-	work := indexWork{table: n.Table.ID, index: r.View().TableByID(n.Table.ID).IndexNamed(n.Index().Name).ID}
-	locking := r.CurrentTxn().Locking
+	work := indexWork{table: n.Table.ID, index: r.Tx.View().TableByID(n.Table.ID).IndexNamed(n.Index().Name).ID}
+	locking := r.Tx.CurrentTxn().Locking
 	q, err := r.NewContext(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer q.Close()
-	if err = r.Commit(ctx); err == nil {
+	if err = r.Tx.Commit(ctx); err == nil {
 		err = finishIndex(r.Engine, q, locking, work)
 	}
 	if err != nil {

@@ -26,10 +26,10 @@ var tableModes = map[string]tablelock.Mode{
 // LockTable runs LOCK TABLE. A view's tables are locked with it; tables of the system need no
 // lock. Queries take none, so that they go on beside the strongest.
 func LockTable(ctx context.Context, r Session, st *ast.LockTable) error {
-	if !r.InBlock() {
+	if !r.Tx.InBlock() {
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
-	t := r.Txn()
+	t := r.Tx.Txn()
 	for _, name := range st.Names {
 		for {
 			storages, err := lockable(r, name, tableModes[st.Mode])
@@ -51,7 +51,7 @@ func LockTable(ctx context.Context, r Session, st *ast.LockTable) error {
 				return r.Translate(err)
 			}
 			// The name stands for another table by now, or for none.
-			if err := r.RefreshCatalog(ctx); err != nil {
+			if err := r.Tx.RefreshCatalog(ctx); err != nil {
 				return err
 			}
 		}
@@ -61,7 +61,7 @@ func LockTable(ctx context.Context, r Session, st *ast.LockTable) error {
 
 // lockable returns the storages behind a name that the session may lock in a mode.
 func lockable(r Session, name ast.Name, m tablelock.Mode) (storages []schema.TableID, err error) {
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	if err != nil {
 		return nil, err
 	}

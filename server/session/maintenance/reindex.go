@@ -14,18 +14,18 @@ import (
 // Reindex is the rest of a REINDEX that runs outside a transaction. It rebuilds one index after the other
 // beside the table's writers. Queries use the old entries until the new ones are complete.
 func Reindex(ctx context.Context, r Session, left *LeftIndexes, list []bound.Index) error {
-	locking := r.CurrentTxn().Locking
+	locking := r.Tx.CurrentTxn().Locking
 	q, err := r.NewContext(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer q.Close()
-	if err := r.Commit(ctx); err != nil {
+	if err := r.Tx.Commit(ctx); err != nil {
 		return err
 	}
 	for _, old := range list {
 		name := ""
-		tbl, err := beginBuild(ctx, r.Engine, locking, old.Table, func(t *schema.Table) { name = addReplacement(r.View(), t, old.ID) })
+		tbl, err := beginBuild(ctx, r.Engine, locking, old.Table, func(t *schema.Table) { name = addReplacement(r.Tx.View(), t, old.ID) })
 		if err != nil {
 			left.Find(r.Engine) // the commit may have succeeded
 			return err

@@ -18,31 +18,46 @@ import (
 // Session is the session on whose behalf this package works.
 type Session struct {
 	Runner
-	Engine *statement.Engine
+	Tx        Transaction
+	Identity  Identity
+	Temporary Temporary
+	Engine    *statement.Engine
 }
 
 // Runner is the part of statement.Runner that this package uses.
 type Runner interface {
-	AfterNextCatalogCommit(f func())
-	Authority() (*statement.Authority, error)
-	Commit(ctx context.Context) error
-	CurrentTxn() *txn.Txn
 	DetachedContext(limit time.Duration) (context.Context, context.CancelFunc)
-	Exclusively(f func() error) error
-	InBlock() bool
-	KeepSamples(samples *statistics.Pending)
 	NewContext(ctx context.Context, params []vector.Datum) (*op.Context, error)
 	Notice(e *sqlerr.Error)
+	RemoveStorages(storages []schema.TableID)
+	TableNamed(namespace, name string) (t *schema.Table, virtual bool)
+	Translate(err error) error
+}
+
+// Transaction is the part of statement.Transaction that this package uses.
+type Transaction interface {
+	AfterNextCatalogCommit(f func())
+	Commit(ctx context.Context) error
+	CurrentTxn() *txn.Txn
+	InBlock() bool
+	KeepSamples(samples *statistics.Pending)
 	OpenDrafts(ctx context.Context) error
 	RefreshCatalog(ctx context.Context) error
-	RemoveStorages(storages []schema.TableID)
-	SearchPath() []string
-	TableNamed(namespace, name string) (t *schema.Table, virtual bool)
-	TemporaryNamespace() string
-	TemporaryOptions() resolve.Temporary
-	Translate(err error) error
 	Txn() *txn.Txn
 	TxnAtSnapshot(ctx context.Context) (*txn.Txn, error)
-	UserName() string
 	View() *catalog.View
+}
+
+// Identity is the part of statement.Identity that this package uses.
+type Identity interface {
+	Authority() (*statement.Authority, error)
+	Exclusively(f func() error) error
+	SearchPath() []string
+	UserName() string
+}
+
+// Temporary is the part of statement.Temporary that this package uses.
+type Temporary interface {
+	Namespace() string
+	Options() resolve.Temporary
 }

@@ -27,10 +27,10 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 	tag = "VACUUM"
 	if st.AnalyzeOnly {
 		tag = "ANALYZE"
-	} else if r.InBlock() {
+	} else if r.Tx.InBlock() {
 		return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "VACUUM cannot run inside a transaction block")
 	}
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	if err != nil {
 		return "", err
 	}
@@ -145,8 +145,8 @@ func renewCounts(ctx context.Context, r Session) error {
 
 // Compact is fasti.compact: VACUUM FULL of a table, as a function.
 func Compact(r Session, q *op.Context, args []vector.Datum) (vector.Datum, error) {
-	err := r.Exclusively(func() error { // workers of a statement may come at once
-		t := r.View().TableByID(schema.TableID(args[0].I))
+	err := r.Identity.Exclusively(func() error { // workers of a statement may come at once
+		t := r.Tx.View().TableByID(schema.TableID(args[0].I))
 		if t == nil {
 			return sqlerr.New(sqlerr.WrongObjectType, "relation with OID %d is not a table", args[0].I)
 		}
@@ -159,7 +159,7 @@ func Compact(r Session, q *op.Context, args []vector.Datum) (vector.Datum, error
 // namedTable returns the table of that name, nil for one of the system's. For a continuous
 // aggregate it returns the table of its rows.
 func namedTable(r Session, n ast.Name) (*schema.Table, error) {
-	view := r.View()
+	view := r.Tx.View()
 	var found *schema.Table
 	err := find(r, n, func(namespace, name string) bool {
 		t, virtual := r.TableNamed(namespace, name)
@@ -181,14 +181,14 @@ func namedTable(r Session, n ast.Name) (*schema.Table, error) {
 // lies there.
 func find(r Session, n ast.Name, has func(namespace, name string) bool) error {
 	k := len(n.Parts)
-	name, namespaces := n.Parts[k-1], r.SearchPath()
+	name, namespaces := n.Parts[k-1], r.Identity.SearchPath()
 	if k > 1 {
-		names := resolve.New(resolve.Options{View: r.View(), User: r.UserName(), Temporary: r.TemporaryOptions()})
+		names := resolve.New(resolve.Options{View: r.Tx.View(), User: r.Identity.UserName(), Temporary: r.Temporary.Options()})
 		if err := names.CheckSchemaUsage(n); err != nil {
 			return err
 		}
 		namespaces = []string{names.CanonicalNamespace(n.Parts[k-2])}
-		if _, ok := r.View().Namespace(namespaces[0]); !ok && namespaces[0] != schema.KeptNamespace {
+		if _, ok := r.Tx.View().Namespace(namespaces[0]); !ok && namespaces[0] != schema.KeptNamespace {
 			return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", namespaces[0])
 		}
 	}

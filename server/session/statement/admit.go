@@ -10,18 +10,18 @@ import (
 
 // ticket describes the running statement to package admission. hasRun says that the transaction has run one before.
 func (r *Runner) ticket(kind uint64, hasRun bool) admission.Ticket {
-	return admission.Ticket{Kind: kind, IsUnderway: hasRun || r.tx.txn != nil && r.tx.txn.ReadTS() != 0 || r.Advisory.HoldsAny()}
+	return admission.Ticket{Kind: kind, IsUnderway: hasRun || r.Tx.txn != nil && r.Tx.txn.ReadTS() != 0 || r.Advisory.HoldsAny()}
 }
 
 // admit waits until the node has room for an attempt of the running statement.
 func (r *Runner) admit(ctx context.Context) error {
-	return admission.TaskOf(ctx).Admit(ctx, r.ticket(r.kind, r.tx.ran > 1))
+	return admission.TaskOf(ctx).Admit(ctx, r.ticket(r.kind, r.Tx.ran > 1))
 }
 
 // AdmitPlanning precedes the planning of a statement that the client prepares, which costs as much as several
 // runs. The session keeps its slot for a run that follows at once.
 func (r *Runner) AdmitPlanning(ctx context.Context, st *Statement) error {
-	return r.Backend.Task.Admit(ctx, r.ticket(st.Described.Fingerprint, r.tx.ran > 0))
+	return r.Backend.Task.Admit(ctx, r.ticket(st.Described.Fingerprint, r.Tx.ran > 0))
 }
 
 // admitLease precedes the snapshot of a plan. On a single node a lease waits for no other node, so admit suffices.
@@ -35,7 +35,7 @@ func (r *Runner) admitLease(ctx context.Context, p *Plan) error {
 	if p.leased == nil {
 		return nil
 	}
-	return admission.TaskOf(ctx).AdmitLease(ctx, uint64(p.leased.ID), r.ticket(r.kind, r.tx.ran > 1))
+	return admission.TaskOf(ctx).AdmitLease(ctx, uint64(p.leased.ID), r.ticket(r.kind, r.Tx.ran > 1))
 }
 
 // leasedTable returns the first table in which a plan locks rows with SKIP LOCKED, or nil.

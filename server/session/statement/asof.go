@@ -19,33 +19,34 @@ const followerLag = 4800 * time.Millisecond
 
 // readsPast applies the AS OF SYSTEM TIME of a statement, nil for none, which must be alone
 // in its transaction.
-func (r *Runner) readsPast(ctx context.Context, asOf ast.Expr) error {
-	past, block := !r.tx.asOf.IsZero(), r.tx.status == Block
-	alone := !block && r.tx.statements == 1
+func (tx *Transaction) readsPast(ctx context.Context, asOf ast.Expr) error {
+	past, block := !tx.asOf.IsZero(), tx.status == Block
+	alone := !block && tx.statements == 1
 	switch {
 	case asOf == nil && (block || !past), past && alone: // the last one is planned again
 		return nil
 	case alone:
-		return r.readPast(ctx, asOf)
+		return tx.readPast(ctx, asOf)
 	}
 	return sqlerr.NotSupported("AS OF SYSTEM TIME of one statement among several of a transaction").WithHint("Use BEGIN AS OF SYSTEM TIME.")
 }
 
 // readPast lets the transaction, which has not begun to read, read at a past time only.
-func (r *Runner) readPast(ctx context.Context, asOf ast.Expr) error {
-	t, at, err := r.PastTime(ctx, asOf)
+func (tx *Transaction) readPast(ctx context.Context, asOf ast.Expr) error {
+	t, at, err := tx.PastTime(ctx, asOf)
 	if err != nil {
 		return err
 	}
-	if err := r.Txn().ReadAt(ctx, at); err != nil {
-		return r.Translate(err)
+	if err := tx.Txn().ReadAt(ctx, at); err != nil {
+		return tx.runner.Translate(err)
 	}
-	r.tx.asOf = t
+	tx.asOf = t
 	return nil
 }
 
 // PastTime returns the time that the expression of an AS OF SYSTEM TIME means, and the timestamp to read at.
-func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at schema.Timestamp, err error) {
+func (tx *Transaction) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at schema.Timestamp, err error) {
+	r := tx.runner
 	now, err := r.Engine.DB.Now(ctx)
 	if err != nil {
 		return t, 0, r.Translate(err)
@@ -55,7 +56,7 @@ func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at s
 	if lead := timeOf(now).Sub(present); lead > 0 && lead <= tso.MaxAhead {
 		present = timeOf(now)
 	}
-	t, isRelative, err := r.systemTime(asOf, present)
+	t, isRelative, err := tx.systemTime(asOf, present)
 	if err != nil {
 		return t, 0, err
 	}
@@ -85,7 +86,7 @@ func timeOf(ts schema.Timestamp) time.Time { return time.UnixMilli(int64(ts >> s
 
 // systemTime evaluates the expression behind AS OF SYSTEM TIME: a time, an interval to add
 // to now, or follower_read_timestamp().
-func (r *Runner) systemTime(e ast.Expr, now time.Time) (_ time.Time, isRelative bool, _ error) {
+func (tx *Transaction) systemTime(e ast.Expr, now time.Time) (_ time.Time, isRelative bool, _ error) {
 	if f, ok := e.(*ast.FuncCall); ok && len(f.Args) == 0 && slices.Equal(f.Name.Parts, []string{"follower_read_timestamp"}) {
 		return now.Add(-followerLag), true, nil
 	}
@@ -98,7 +99,7 @@ func (r *Runner) systemTime(e ast.Expr, now time.Time) (_ time.Time, isRelative 
 		return now, false, sqlerr.New(sqlerr.SyntaxError,
 			"AS OF SYSTEM TIME: only constant times, intervals or follower_read_timestamp are allowed").At(ast.Start(e))
 	}
-	values := r.ValuesNow()
+	values := tx.runner.ValuesNow()
 	d, err := value.Parse(types.Of(types.Timestamptz), c.Raw, values)
 	if err == nil && d.I != vector.TimeInfinity && d.I != vector.TimeNegInfinity {
 		return time.UnixMicro(d.I + vector.EpochUnixMicro), false, nil

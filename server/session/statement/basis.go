@@ -23,8 +23,8 @@ type clusterBasis struct {
 	hasPeers bool
 }
 
-func (r *Runner) clusterBasis() clusterBasis {
-	view := r.Engine.Cluster.View()
+func (ps *Plans) clusterBasis() clusterBasis {
+	view := ps.runner.Engine.Cluster.View()
 	return clusterBasis{view.Level(), len(view.Nodes()) > 1}
 }
 
@@ -81,12 +81,12 @@ func (b *basis) holds(cluster clusterBasis, now estimate.Source) bool {
 }
 
 // isCurrent reports whether p is valid for a session with the given key, over a catalog with that revision of definitions.
-func (r *Runner) isCurrent(p *Plan, key planKey, definitions int64) bool {
+func (ps *Plans) isCurrent(p *Plan, key planKey, definitions int64) bool {
 	if p.key == key {
 		return true
 	}
 	if p.definitions != definitions || p.key.withoutData() != key.withoutData() ||
-		!p.basis.holds(r.clusterBasis(), r.Estimates()) {
+		!p.basis.holds(ps.clusterBasis(), ps.Estimates()) {
 		return false
 	}
 	p.key = key

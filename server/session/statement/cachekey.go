@@ -26,7 +26,7 @@ type lookupKey struct {
 
 // lookupKeyOf returns the key of what s looks up in view, which must be its current one.
 func (r *Runner) lookupKeyOf(view *catalog.View) lookupKey {
-	return lookupKey{catalog: view.Stamp(), database: r.databaseID, settings: r.Vars.Values(), hasTemporary: r.temporary.made}
+	return lookupKey{catalog: view.Stamp(), database: r.databaseID, settings: r.Vars.Values(), hasTemporary: r.Temporary.made}
 }
 
 // planKey is everything that a plan depends on besides its statement. Row counts and the cluster's
@@ -49,6 +49,7 @@ func (k planKey) withoutData() planKey {
 }
 
 // planKeyOf returns the key of what s plans over view, which must be its current one.
-func (r *Runner) planKeyOf(view *catalog.View) planKey {
-	return planKey{lookupKey: r.lookupKeyOf(view), statistics: r.Engine.Statistics.Version(), samples: r.tx.samples, indexesAt: r.snapshot()}
+func (ps *Plans) planKeyOf(view *catalog.View) planKey {
+	r := ps.runner
+	return planKey{lookupKey: r.lookupKeyOf(view), statistics: r.Engine.Statistics.Version(), samples: r.Tx.samples, indexesAt: ps.indexesAt()}
 }

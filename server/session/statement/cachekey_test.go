@@ -25,7 +25,8 @@ func TestPlanKeyFollowsItsInputs(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close()) }()
 	r := &Runner{Engine: &Engine{Catalog: c, Statistics: &statistics.Store{}}, Vars: settings.NewRegistry("test", 1).NewVariables()}
-	key := func() planKey { return r.planKeyOf(r.View()) }
+	r.linkParts()
+	key := func() planKey { return r.Plans.planKeyOf(r.Tx.View()) }
 	first := key()
 	require.Zero(t, testing.AllocsPerRun(10, func() { key() }))
 	// require.Equal would compare what the pointers in a key point to.
@@ -39,13 +40,13 @@ func TestPlanKeyFollowsItsInputs(t *testing.T) {
 		require.True(t, isFirst(), name)
 	}
 
-	r.tx.catalog = c.Begin()
+	r.Tx.catalog = c.Begin()
 	require.True(t, isFirst())
-	point := r.tx.catalog.Point
+	point := r.Tx.catalog.Point
 	namespace := &schema.Object{ID: schema.NewID, Kind: schema.NamespaceObject, Name: "app"}
-	_, err = r.tx.catalog.Apply(t.Context(), &schema.Change{At: schema.ByVersions, Objects: []*schema.Object{namespace}})
+	_, err = r.Tx.catalog.Apply(t.Context(), &schema.Change{At: schema.ByVersions, Objects: []*schema.Object{namespace}})
 	require.NoError(t, err)
 	require.False(t, isFirst())
-	r.tx.catalog.Rewind(point)
+	r.Tx.catalog.Rewind(point)
 	require.True(t, isFirst())
 }

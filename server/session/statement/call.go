@@ -20,18 +20,18 @@ import (
 // a function runs statements in the session's transaction, so p must run on one goroutine.
 // It also acts as the current role, so a query that another role has written must not call it.
 func (r *Runner) allowCalls(p *planner.Prepared, q *op.Context) {
-	r.tx.frame.caller = nil
+	r.Tx.frame.caller = nil
 	create, isCreate := p.Plan.(*physical.CreateTableAs)
 	if p.Calls && p.RunAs == 0 && (!p.DDL || isCreate && create.Table.Materialized == nil) {
-		r.tx.frame.caller, q.Workers = p, 1
-		r.LockEagerly()
+		r.Tx.frame.caller, q.Workers = p, 1
+		r.Tx.LockEagerly()
 	}
 }
 
 // EnterCall begins a call of the named function, which changes tables. The running statement cannot
 // restart on its own from then on. The caller must call leave when the function returns.
 func (r *Runner) EnterCall(q *op.Context, name string) (leave func(), err error) {
-	caller := r.tx.frame.caller
+	caller := r.Tx.frame.caller
 	switch {
 	case caller == nil:
 		return nil, sqlerr.NotSupported("%s within this kind of statement", name).WithHint("Call it from a query.")
@@ -39,10 +39,10 @@ func (r *Runner) EnterCall(q *op.Context, name string) (leave func(), err error)
 		return nil, txn.ErrConflict
 	}
 	// Statements that the call runs are no callers themselves, whatever their defaults contain.
-	r.tx.frame.caller, r.tx.frame.callerWrites, r.tx.frame.hasCalled = nil, caller.Access, true
+	r.Tx.frame.caller, r.Tx.frame.callerWrites, r.Tx.frame.hasCalled = nil, caller.Access, true
 	return func() {
 		r.holds(q.Memory)
-		r.tx.frame.caller, r.tx.frame.callerWrites = caller, nil
+		r.Tx.frame.caller, r.Tx.frame.callerWrites = caller, nil
 	}, nil
 }
 
@@ -51,7 +51,7 @@ func (r *Runner) RunCall(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	var row []vector.Datum
 	_, err := r.Run(q.Go, Request{Origin: AsPart, Statement: &Statement{call: c}}, Sink{
 		Accept: func(p *Plan) (Opening, error) {
-			return Opening{}, r.CheckNotWrittenByCaller(c, ChangedStorages(p.Plan, r.View())...)
+			return Opening{}, r.CheckNotWrittenByCaller(c, ChangedStorages(p.Plan, r.Tx.View())...)
 		},
 		Drain: func(e *Execution) (err error) {
 			row, err = e.FirstRow()
@@ -67,8 +67,8 @@ func (r *Runner) RunCall(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 // CheckNotWrittenByCaller refuses to change a table that the calling statement writes. That
 // statement was planned for the old descriptor, so its rows could go to a storage that is dropped.
 func (r *Runner) CheckNotWrittenByCaller(c *ddl.Call, storages ...schema.TableID) error {
-	for _, a := range r.tx.frame.callerWrites {
-		if t := storedAmong(r.View(), a, storages); t != nil && writesRows(a) {
+	for _, a := range r.Tx.frame.callerWrites {
+		if t := storedAmong(r.Tx.View(), a, storages); t != nil && writesRows(a) {
 			return sqlerr.New(sqlerr.ObjectInUse, "cannot call %s on \"%s\" because it is being written by the same statement", c.Sig.Name, t.Name)
 		}
 	}
@@ -81,7 +81,7 @@ func writesRows(a *privilege.Access) bool {
 
 // PretendStart makes now() return another time, until the caller calls restore.
 func (r *Runner) PretendStart(at time.Time) (restore func()) {
-	start := r.tx.start
-	r.tx.start = at
-	return func() { r.tx.start = start }
+	start := r.Tx.start
+	r.Tx.start = at
+	return func() { r.Tx.start = start }
 }

@@ -12,16 +12,18 @@ import (
 // take). This file covers what uses the catalog without a snapshot.
 
 // SyncCatalog returns when the session's view of the catalog has all changes that were acknowledged before.
-func (r *Runner) SyncCatalog(ctx context.Context) error {
+func (tx *Transaction) SyncCatalog(ctx context.Context) error {
+	r := tx.runner
 	if err := r.Engine.DB.Sync(ctx); err != nil {
 		return r.WithCause(ctx, r.Translate(err))
 	}
-	return r.RefreshCatalog(ctx)
+	return tx.RefreshCatalog(ctx)
 }
 
 // Plan returns the plan of a statement, or nil if its kind has none. It takes no snapshot, but makes sure
 // that a failure is not due to an outdated catalog.
-func (r *Runner) Plan(st *Statement) (p *Plan, err error) {
+func (ps *Plans) Plan(st *Statement) (p *Plan, err error) {
+	r := ps.runner
 	if r.Routines.InCall() {
 		defer func() {
 			if p != nil {
@@ -29,27 +31,29 @@ func (r *Runner) Plan(st *Statement) (p *Plan, err error) {
 			}
 		}()
 	}
-	seen := r.View().DefinitionsRev()
-	p, err = r.planStatement(st)
+	seen := r.Tx.View().DefinitionsRev()
+	p, err = ps.planStatement(st)
+	// The error may come from an outdated catalog. Only a failure pays for the round trip that rules this out.
 	if err == nil || r.running == nil || r.Engine.DB.Sync(r.running) != nil {
 		return p, err
 	}
-	if r.RefreshCatalog(r.running) != nil || r.View().DefinitionsRev() == seen {
+	if r.Tx.RefreshCatalog(r.running) != nil || r.Tx.View().DefinitionsRev() == seen {
 		return nil, err
 	}
-	return r.planStatement(st)
+	return ps.planStatement(st)
 }
 
 // adoptSnapshot lets a new plan read the snapshot that was taken for its predecessor, if the catalog has
 // changed only elsewhere since the revision planned. Beside a steady stream of DDL, the statement would
 // otherwise wait for a snapshot without any change, perhaps for ever. A plan that is newer than its
 // snapshot is what REPEATABLE READ always has, so the reads check for the tables that this overlooks.
-func (r *Runner) adoptSnapshot(p *Plan, planned int64) bool {
-	view := r.View()
+func (ps *Plans) adoptSnapshot(p *Plan, planned int64) bool {
+	r := ps.runner
+	view := r.Tx.View()
 	hasChanged := func(a *privilege.Access) bool { return view.HasChangedSince(a.Relation, planned) }
-	if p.DDL || len(r.tx.drops) > 0 || view.DefinitionsRev() != p.definitions || slices.ContainsFunc(p.Access, hasChanged) {
+	if p.DDL || len(r.Tx.drops) > 0 || view.DefinitionsRev() != p.definitions || slices.ContainsFunc(p.Access, hasChanged) {
 		return false
 	}
-	r.tx.frame.hasSnapshot, r.tx.frame.shown = true, view
+	r.Tx.frame.hasSnapshot, r.Tx.frame.shown = true, view
 	return true
 }

@@ -15,28 +15,28 @@ import (
 
 // writable refuses a statement that changes something where that cannot be.
 func (r *Runner) writable(plan *Plan) error {
-	if (plan.Writes || plan.Locks != "") && r.IsReadOnly() && r.writesOnlyTemporary(plan) {
-		r.tx.wrote = true
+	if (plan.Writes || plan.Locks != "") && r.Tx.IsReadOnly() && r.writesOnlyTemporary(plan) {
+		r.Tx.wrote = true
 		return nil
 	}
-	if plan.Locks != "" && !plan.Writes && r.IsReadOnly() {
+	if plan.Locks != "" && !plan.Writes && r.Tx.IsReadOnly() {
 		return sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", plan.Locks)
 	}
 	if !plan.Writes {
 		return nil
 	}
-	return r.BeginWrite(plan.Tag)
+	return r.Tx.BeginWrite(plan.Tag)
 }
 
 // writesOnlyTemporary reports whether all rows that a plan changes or locks are those of temporary tables, which a
 // read-only transaction may write. One that reads the past cannot write at all.
 func (r *Runner) writesOnlyTemporary(plan *Plan) (found bool) {
-	if plan.DDL || plan.Calls || plan.AsOf != nil || !r.tx.asOf.IsZero() {
+	if plan.DDL || plan.Calls || plan.AsOf != nil || !r.Tx.asOf.IsZero() {
 		return false
 	}
 	for _, a := range plan.Access {
 		// A sequence is checked by each call, and a view by the access to its table.
-		if t := r.View().TableByID(schema.TableID(a.Relation)); t != nil && writesRows(a) {
+		if t := r.Tx.View().TableByID(schema.TableID(a.Relation)); t != nil && writesRows(a) {
 			if found = schema.TemporaryNamespace(t.Namespace); !found {
 				return false
 			}
@@ -56,13 +56,13 @@ func (r *Runner) checkNestedDDL(p *Plan) error {
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "CREATE MATERIALIZED VIEW ... WITH DATA cannot be executed from a function")
 	}
 	// A suspended statement was planned for the old definition of its tables.
-	storages := ChangedStorages(p.Plan, r.View())
-	for outer := r.tx.frame.outer; outer != nil; outer = outer.outer {
+	storages := ChangedStorages(p.Plan, r.Tx.View())
+	for outer := r.Tx.frame.outer; outer != nil; outer = outer.outer {
 		if outer.plan == nil {
 			continue
 		}
 		for _, a := range outer.plan.Access {
-			if t := storedAmong(r.View(), a, storages); t != nil && (disturbsReaders(p.Tag) || writesRows(a)) {
+			if t := storedAmong(r.Tx.View(), a, storages); t != nil && (disturbsReaders(p.Tag) || writesRows(a)) {
 				return errTableInUse(p.Tag, t)
 			}
 		}
@@ -76,14 +76,14 @@ func (r *Runner) checkNotPending(p *Plan) error {
 		return nil
 	}
 	if slices.Contains([]string{"ALTER TABLE", "DROP TABLE", "TRUNCATE TABLE"}, p.Tag) {
-		for _, storage := range ChangedStorages(p.Plan, r.View()) {
-			if t := r.View().Stored(storage); len(t.Triggers) > 0 && (r.triggers.HasDeferred(t.ID) || r.triggers.IsInUse(t.ID)) {
+		for _, storage := range ChangedStorages(p.Plan, r.Tx.View()) {
+			if t := r.Tx.View().Stored(storage); len(t.Triggers) > 0 && (r.Tx.triggers.HasDeferred(t.ID) || r.Tx.triggers.IsInUse(t.ID)) {
 				command := strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1)
 				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", command, t.Name)
 			}
 		}
 	}
-	return r.foreign.CheckNotPending(p.Plan, p.Tag)
+	return r.Tx.foreign.CheckNotPending(p.Plan, p.Tag)
 }
 
 // reportNotices passes on what the planner has remarked. It never fails.
@@ -96,7 +96,7 @@ func (r *Runner) reportNotices(p *Plan) error {
 
 // mayUseSequences checks the identity sequences that SET DEFAULT names, for the owner of the table that it changes.
 func (r *Runner) mayUseSequences(p *Plan) error {
-	view, owner := r.View(), schema.BootstrapRole
+	view, owner := r.Tx.View(), schema.BootstrapRole
 	var calls []*privilege.Access
 	for _, a := range p.Access {
 		if t := view.TableByID(schema.TableID(a.Relation)); t == nil {
@@ -125,7 +125,7 @@ func (r *Runner) checkViewsAllowed(p *Plan) error {
 		return nil
 	}
 	for _, a := range p.Access {
-		if o := r.View().ObjectByID(a.Relation); o != nil && o.Kind == schema.ViewObject {
+		if o := r.Tx.View().ObjectByID(a.Relation); o != nil && o.Kind == schema.ViewObject {
 			return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "access to non-system view \"%s\" is restricted", a.Name)
 		}
 	}
@@ -137,13 +137,13 @@ func (r *Runner) checkNotFetched(p *Plan) error {
 	if !disturbsReaders(p.Tag) {
 		return nil
 	}
-	storages := ChangedStorages(p.Plan, r.View())
+	storages := ChangedStorages(p.Plan, r.Tx.View())
 	for _, e := range r.host.OpenExecutions() {
 		if e.onDemand == nil {
 			continue
 		}
 		for _, a := range e.Plan.Access {
-			if t := storedAmong(r.View(), a, storages); t != nil {
+			if t := storedAmong(r.Tx.View(), a, storages); t != nil {
 				return errTableInUse(p.Tag, t)
 			}
 		}
@@ -190,9 +190,9 @@ func (r *Runner) alone(stmt ast.Stmt) error {
 	}
 	switch {
 	case what == "":
-	case r.InBlock():
+	case r.Tx.InBlock():
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "%s cannot run inside a transaction block", what)
-	case r.tx.statements > 1:
+	case r.Tx.statements > 1:
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "%s cannot be executed within a pipeline", what)
 	}
 	return nil
@@ -212,7 +212,7 @@ func (r *Runner) CheckNestable(stmt ast.Stmt) error {
 
 // CheckAllowed refuses everything but the end of a block that has failed.
 func (r *Runner) CheckAllowed(stmt ast.Stmt) error {
-	if r.tx.status != Failed {
+	if r.Tx.status != Failed {
 		return nil
 	}
 	switch stmt.(type) {

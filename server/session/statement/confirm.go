@@ -11,6 +11,15 @@ import (
 // On the manager of a cluster, a request uses the leaders on this node first, and has them confirmed once
 // afterwards; see txn.Reliance. This file keeps its replies from the client until then.
 
+// Confirmation is the part of a Runner that owns the replies which are held back. It is the connection's pgwire.Gate.
+type Confirmation struct {
+	runner   *Runner
+	deferral deferral
+	// hasMetDeposed says that a confirmation of the client's statement has failed, and hasLostReplies that the
+	// replies to earlier messages were withdrawn for that. isLast is the argument of EnterStatement.
+	hasMetDeposed, hasLostReplies, isLast bool
+}
+
 // deferral is the state of the messages that await a confirmation. The zero value is none.
 type deferral struct {
 	reliance *txn.Reliance
@@ -20,61 +29,64 @@ type deferral struct {
 	hasResults bool
 }
 
-// DeferConfirmation lets the running statement defer its confirmations. All its rows must go to the client's connection.
-func (r *Runner) DeferConfirmation() {
-	if r.hasMetDeposed || r.deferral.reliance != nil || !r.Vars.Values().Shortcuts {
+// Defer lets the running statement defer its confirmations. All its rows must go to the client's connection.
+func (cf *Confirmation) Defer() {
+	r := cf.runner
+	if cf.hasMetDeposed || cf.deferral.reliance != nil || !r.Vars.Values().Shortcuts {
 		return
 	}
 	if reliance := r.Engine.DB.NewReliance(); reliance != nil {
-		r.setDeferral(deferral{reliance: reliance, mark: r.connection.Mark()}, r)
+		cf.setDeferral(deferral{reliance: reliance, mark: r.connection.Mark()}, cf)
 	}
 }
 
-func (r *Runner) setDeferral(d deferral, gate pgwire.Gate) {
-	r.deferral = d
+func (cf *Confirmation) setDeferral(d deferral, gate pgwire.Gate) {
+	r := cf.runner
+	cf.deferral = d
 	r.connection.HoldBack(gate)
-	if r.tx.txn != nil {
-		r.tx.txn.Reliance = d.reliance
+	if r.Tx.txn != nil {
+		r.Tx.txn.Reliance = d.reliance
 	}
 }
 
 // Confirm confirms what the request has relied on, and defers nothing from now on. Any goroutine of a statement may call it.
-func (r *Runner) Confirm() error {
-	r.deferral.reliance.Close()
-	if err := r.deferral.reliance.Confirm(); err != nil {
-		return r.Translate(err)
+func (cf *Confirmation) Confirm() error {
+	cf.deferral.reliance.Close()
+	if err := cf.deferral.reliance.Confirm(); err != nil {
+		return cf.runner.Translate(err)
 	}
 	return nil
 }
 
 // Settle ends the deferral of messages whose outcome is err, and returns what to report instead. If they cannot be
 // confirmed, it withdraws their replies.
-func (r *Runner) Settle(err error) error { return r.settle(err, nil) }
+func (cf *Confirmation) Settle(err error) error { return cf.settle(err, nil) }
 
 // settle is Settle. If Retry could repeat the statement from a point, it keeps that possible where it can.
-func (r *Runner) settle(err error, point *restartPoint) error {
-	d := r.deferral
+func (cf *Confirmation) settle(err error, point *restartPoint) error {
+	r := cf.runner
+	d := cf.deferral
 	if d.reliance == nil {
 		return err
 	}
 	r.Backend.Task.StepAside() // a follower has to answer
-	failure := r.Confirm()
+	failure := cf.Confirm()
 	// The results of earlier statements, which cannot run again, are void too.
 	mayRepeat := failure != nil && point != nil && !d.hasResults && point.replies >= d.mark
-	if r.setDeferral(deferral{}, nil); failure == nil {
+	if cf.setDeferral(deferral{}, nil); failure == nil {
 		return err
 	}
-	r.notices, r.hasMetDeposed = r.notices[:0], true
+	r.notices, cf.hasMetDeposed = r.notices[:0], true
 	r.Sequences.EndStatement() // so that no further attempt gets the values of a deposed manager again
 	r.Sequences.ForgetSpent()
 	if mayRepeat {
 		r.connection.Rewind(point.replies)
-		if r.tx.txn != nil {
-			r.tx.txn.Outdate()
+		if r.Tx.txn != nil {
+			r.Tx.txn.Outdate()
 		}
 	} else {
 		r.connection.Rewind(d.mark)
-		r.hasLostReplies = true
+		cf.hasLostReplies = true
 	}
 	// A client that hears of a failure may repeat the transaction, so an unknown outcome has to stay one.
 	if errors.Is(err, txn.ErrUnknown) || err != nil && sqlerr.Code(r.Translate(err)) == sqlerr.TransactionResolutionUnknown {
@@ -85,9 +97,9 @@ func (r *Runner) settle(err error, point *restartPoint) error {
 
 // settleAttempt follows each attempt of a client's statement. A statement that will restart anyway, or that others
 // follow at once, leaves the confirmation to those.
-func (r *Runner) settleAttempt(err error, point *restartPoint) error {
-	if r.MustRestart() || err == nil && !r.isLast {
+func (cf *Confirmation) settleAttempt(err error, point *restartPoint) error {
+	if cf.runner.MustRestart() || err == nil && !cf.isLast {
 		return err
 	}
-	return r.settle(err, point)
+	return cf.settle(err, point)
 }

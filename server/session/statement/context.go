@@ -26,7 +26,7 @@ func (r *Runner) NewContext(ctx context.Context, params []vector.Datum) (*op.Con
 func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRows int) (*op.Context, error) {
 	values := r.ValuesNow()
 	limits := r.Vars.Values()
-	rights, err := r.Authority()
+	rights, err := r.Identity.Authority()
 	if err != nil {
 		return nil, err
 	}
@@ -34,16 +34,16 @@ func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRow
 	if r.Routines.InCall() { // all statements of a function share the limit of the client's statement
 		memory = r.Routines.Memory()
 	} else {
-		clock = r.statementTime()
+		clock = r.Tx.statementTime()
 	}
 	q := op.NewContext(ctx, op.Options{
 		BatchRows: cmp.Or(batchRows, limits.BatchRows), Workers: cmp.Or(r.workers, r.Engine.Workers), SiteWorkers: r.workers,
 		Memory: memory, MemoryLimit: limits.MaxQueryMemory,
 		WorkMem: limits.WorkMem, Spool: r.Engine.Spool.Space(limits.TempFileLimit), Values: values,
-		Now: r.tx.now(), Clock: clock, Expiry: r.expiryTime(), Params: params, Notice: r.Notice,
+		Now: r.Tx.now(), Clock: clock, Expiry: r.Tx.expiryTime(), Params: params, Notice: r.Notice,
 		Session: op.Session{
-			User: rights.Current.Name, SessionUser: rights.session.Name, Database: r.database, Version: r.version(), SearchPath: r.SearchPath(),
-			Client: r.Backend.Client, Server: r.server, BackendPID: int32(r.pid), Query: r.Backend.State().Query, Random: &r.random, Setting: r.settingNow, Sequences: r.Sequences,
+			User: rights.Current.Name, SessionUser: rights.session.Name, Database: r.database, Version: r.version(), SearchPath: r.Identity.SearchPath(),
+			Client: r.Backend.Client, Server: r.server, BackendPID: int32(r.pid), Query: r.Backend.State().Query, Random: &r.random, Setting: r.Identity.settingNow, Sequences: r.Sequences,
 			Clock: sessionClock{r},
 		},
 		System: r.host.Functions(r.system(), false),
@@ -58,9 +58,9 @@ func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRow
 
 // ValueFormat returns the settings that change the text of values.
 func (r *Runner) ValueFormat() *value.Settings {
-	if key := r.lookupKeyOf(r.View()); key != r.valuesKey {
+	if key := r.lookupKeyOf(r.Tx.View()); key != r.valuesKey {
 		v := r.Vars.Values().Format
-		v.Names = r.Engine.System.Names(r.View, r.SearchPath(), r.UserName())
+		v.Names = r.Engine.System.Names(r.Tx.View, r.Identity.SearchPath(), r.Identity.UserName())
 		r.values, r.dated, r.valuesKey = &v, nil, key
 	}
 	return r.values
@@ -70,9 +70,9 @@ func (r *Runner) ValueFormat() *value.Settings {
 // with a check that ends the reading or writing of a long value when the statement is canceled.
 // The result is shared and must not be changed.
 func (r *Runner) ValuesNow() *value.Settings {
-	if undated := r.ValueFormat(); r.dated == nil || !r.dated.Now.Equal(r.tx.now()) {
+	if undated := r.ValueFormat(); r.dated == nil || !r.dated.Now.Equal(r.Tx.now()) {
 		v := *undated
-		v.Now = r.tx.now()
+		v.Now = r.Tx.now()
 		v.Progress = func(int) error { return r.CheckCanceled() }
 		r.dated = &v
 	}
@@ -90,14 +90,14 @@ func (r *Runner) version() string {
 
 // system returns the system tables as the next statement reads them.
 func (r *Runner) system() *syscat.Reader {
-	view := r.View()
-	if r.tx.catalog == nil && r.tx.frame.shown != nil {
-		view = r.tx.frame.shown
+	view := r.Tx.View()
+	if r.Tx.catalog == nil && r.Tx.frame.shown != nil {
+		view = r.Tx.frame.shown
 	}
 	reader := r.Engine.System.Reader(view, r.host.Catalog())
-	reader.InTransactionBlock = r.HasOtherStatements()
-	if r.tx.txn != nil {
-		reader.Statement = r.tx.txn.StatementSnapshot()
+	reader.InTransactionBlock = r.Tx.HasOtherStatements()
+	if r.Tx.txn != nil {
+		reader.Statement = r.Tx.txn.StatementSnapshot()
 	}
 	return reader
 }
@@ -105,7 +105,7 @@ func (r *Runner) system() *syscat.Reader {
 // virtualTables returns the provider of system tables and, inside a trigger, of transition tables.
 func (r *Runner) virtualTables() values.Provider {
 	system := r.system().Scan
-	if r.isWorker { // some of those tables describe the session or its node
+	if r.Worker.isWorker { // some of those tables describe the session or its node
 		system = r.refuseScan
 	}
 	relations := r.Routines.Relations()
@@ -123,7 +123,7 @@ func (r *Runner) virtualTables() values.Provider {
 
 // refuseScan is the values.Provider of a worker.
 func (r *Runner) refuseScan(*op.Context, string, string, []int) ([]*vector.Vector, int, error) {
-	return nil, 0, r.NeedOrigin()
+	return nil, 0, r.Worker.NeedOrigin()
 }
 
 // columnsOfRelation joins the batches of a transition table for the wanted columns.

@@ -14,109 +14,113 @@ import (
 
 // Control runs the statements of transaction control and returns the command
 // tag.
-func (r *Runner) Control(ctx context.Context, stmt ast.Stmt) (tag string, err error) {
+func (tx *Transaction) Control(ctx context.Context, stmt ast.Stmt) (tag string, err error) {
+	r := tx.runner
 	switch st := stmt.(type) {
 	case *ast.Begin:
 		tag = "BEGIN"
 		if st.Start {
 			tag = "START TRANSACTION"
 		}
-		if r.tx.status == Block {
+		if tx.status == Block {
 			r.Notice(Warning(sqlerr.ActiveSQLTransaction, "there is already a transaction in progress"))
 			return tag, nil
 		}
-		r.BeginImplicit()
-		r.tx.status = Block
-		return tag, r.modes(ctx, st.Modes)
+		tx.BeginImplicit()
+		tx.status = Block
+		return tag, tx.modes(ctx, st.Modes)
 	case *ast.Commit:
-		return r.commitStatement(ctx, st)
+		return tx.commitStatement(ctx, st)
 	case *ast.Rollback:
 		if st.Savepoint != "" {
-			return "ROLLBACK", r.rollbackTo(st.Savepoint)
+			return "ROLLBACK", tx.rollbackTo(st.Savepoint)
 		}
-		if err := r.chainable(st.Chain, "ROLLBACK"); err != nil {
+		if err := tx.chainable(st.Chain, "ROLLBACK"); err != nil {
 			return "", err
 		}
-		t := r.tx
-		r.rollback()
-		r.chain(st.Chain, t)
+		// The rollback resets the modes, which AND CHAIN has to keep.
+		t := tx.txState
+		tx.rollback()
+		tx.chain(st.Chain, t)
 		return "ROLLBACK", nil
 	case *ast.Savepoint:
-		if r.tx.status != Block {
+		if tx.status != Block {
 			return "", sqlerr.New(sqlerr.NoActiveSQLTransaction, "SAVEPOINT can only be used in transaction blocks")
 		}
-		if len(r.tx.points) == savepointsMax {
+		if len(tx.points) == savepointsMax {
 			return "", sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a transaction holds at most %d savepoints", savepointsMax)
 		}
-		t, err := r.TxnAtSnapshot(ctx)
+		t, err := tx.TxnAtSnapshot(ctx)
 		if err != nil {
 			return "", err
 		}
-		r.CatalogTx()
-		p := r.newSavepoint()
-		if err := r.memory.chargeSavepoint(&r.tx, &p, r.Vars.Values()); err != nil {
+		// With a catalog transaction, the savepoint has a point to which later DDL can be rewound.
+		tx.CatalogTx()
+		p := tx.newSavepoint()
+		if err := r.memory.chargeSavepoint(&tx.txState, &p, r.Vars.Values()); err != nil {
 			return "", err
 		}
 		p.name, p.mark = strings.Clone(st.Name), t.Savepoint() // the name may be part of a long text
-		r.tx.points = append(r.tx.points, p)
+		tx.points = append(tx.points, p)
 		return "SAVEPOINT", nil
 	case *ast.Release:
-		i, err := r.point(st.Name, "RELEASE SAVEPOINT")
+		i, err := tx.point(st.Name, "RELEASE SAVEPOINT")
 		if err != nil {
 			return "", err
 		}
-		r.tx.readOnly = r.tx.points[i].readOnly
-		r.tx.points = slices.Delete(r.tx.points, i, len(r.tx.points))
-		r.memory.keepSavepoints(r.tx.points)
+		tx.readOnly = tx.points[i].readOnly
+		tx.points = slices.Delete(tx.points, i, len(tx.points))
+		r.memory.keepSavepoints(tx.points)
 		return "RELEASE", nil
 	case *ast.SetTransaction:
-		return "SET", r.SetTransaction(ctx, st)
+		return "SET", tx.SetTransaction(ctx, st)
 	}
 	return "", sqlerr.New(sqlerr.InternalError, "%T is no transaction control", stmt)
 }
 
-func (r *Runner) commitStatement(ctx context.Context, st *ast.Commit) (string, error) {
-	if err := r.chainable(st.Chain, "COMMIT"); err != nil {
+func (tx *Transaction) commitStatement(ctx context.Context, st *ast.Commit) (string, error) {
+	if err := tx.chainable(st.Chain, "COMMIT"); err != nil {
 		return "", err
 	}
-	t := r.tx
-	if r.tx.status == Failed {
-		r.rollback()
-		r.chain(st.Chain, t)
+	t := tx.txState
+	// As in PostgreSQL, COMMIT of a failed block is no error. Its tag tells of the rollback.
+	if tx.status == Failed {
+		tx.rollback()
+		tx.chain(st.Chain, t)
 		return "ROLLBACK", nil
 	}
-	if err := r.Commit(ctx); err != nil {
+	if err := tx.Commit(ctx); err != nil {
 		return "", err
 	}
-	r.chain(st.Chain, t)
+	tx.chain(st.Chain, t)
 	return "COMMIT", nil
 }
 
 // chainable checks that there is a block to end: a chain needs one, without it that
 // is a warning.
-func (r *Runner) chainable(chain bool, command string) error {
+func (tx *Transaction) chainable(chain bool, command string) error {
 	switch {
-	case r.tx.status == Block, r.tx.status == Failed:
+	case tx.status == Block, tx.status == Failed:
 	case chain:
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "%s AND CHAIN can only be used in transaction blocks", command)
 	default:
-		r.Notice(Warning(sqlerr.NoActiveSQLTransaction, "there is no transaction in progress"))
+		tx.runner.Notice(Warning(sqlerr.NoActiveSQLTransaction, "there is no transaction in progress"))
 	}
 	return nil
 }
 
 // chain opens a block with the modes of the one that has ended.
-func (r *Runner) chain(chain bool, t transaction) {
+func (tx *Transaction) chain(chain bool, t txState) {
 	if chain {
-		r.BeginImplicit()
-		r.tx.status, r.tx.isolation, r.tx.readOnly = Block, t.isolation, t.readOnly
-		r.tx.deferrable = t.deferrable
+		tx.BeginImplicit()
+		tx.status, tx.isolation, tx.readOnly = Block, t.isolation, t.readOnly
+		tx.deferrable = t.deferrable
 	}
 }
 
 // modes applies transaction modes to the current transaction.
-func (r *Runner) modes(ctx context.Context, m ast.TxModes) error {
-	if write := m.ReadOnly != nil && !*m.ReadOnly; write && (m.AsOf != nil || !r.tx.asOf.IsZero()) {
+func (tx *Transaction) modes(ctx context.Context, m ast.TxModes) error {
+	if write := m.ReadOnly != nil && !*m.ReadOnly; write && (m.AsOf != nil || !tx.asOf.IsZero()) {
 		return sqlerr.New(sqlerr.SyntaxError, "AS OF SYSTEM TIME specified with READ WRITE mode")
 	}
 	if m.Isolation != "" {
@@ -124,50 +128,51 @@ func (r *Runner) modes(ctx context.Context, m ast.TxModes) error {
 		if err != nil {
 			return err
 		}
-		if r.tx.ran > 0 && iso != r.tx.isolationName(r) {
+		if tx.ran > 0 && iso != tx.isolationName() {
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
 		}
-		if len(r.tx.points) > 0 && iso != r.tx.isolationName(r) {
+		if len(tx.points) > 0 && iso != tx.isolationName() {
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction")
 		}
-		r.tx.isolation = iso
-		if r.tx.txn != nil && r.tx.ran == 0 && r.tx.asOf.IsZero() { // LOCK TABLE has begun it
-			r.tx.txn.SetIsolation(r.isolation())
+		tx.isolation = iso
+		if tx.txn != nil && tx.ran == 0 && tx.asOf.IsZero() { // LOCK TABLE has begun it
+			tx.txn.SetIsolation(tx.storageIsolation())
 		}
 	}
 	if m.ReadOnly != nil {
-		switch allowsWrites := !*m.ReadOnly && r.IsReadOnly(); {
-		case allowsWrites && len(r.tx.points) > 0:
+		switch allowsWrites := !*m.ReadOnly && tx.IsReadOnly(); {
+		case allowsWrites && len(tx.points) > 0:
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "cannot set transaction read-write mode inside a read-only transaction")
-		case allowsWrites && r.tx.ran > 0:
+		case allowsWrites && tx.ran > 0:
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "transaction read-write mode must be set before any query")
 		}
-		r.tx.readOnly = *m.ReadOnly
+		tx.readOnly = *m.ReadOnly
 	}
 	if m.Deferrable != nil {
 		// The mode has no effect, because a read-only transaction never has to wait or fail.
-		if r.tx.ran > 0 || len(r.tx.points) > 0 {
+		if tx.ran > 0 || len(tx.points) > 0 {
 			return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION [NOT] DEFERRABLE must be called before any query")
 		}
-		r.tx.deferrable = *m.Deferrable
+		tx.deferrable = *m.Deferrable
 	}
 	if m.AsOf == nil {
 		return nil
 	}
-	if r.tx.ran > 0 || r.tx.txn != nil {
+	if tx.ran > 0 || tx.txn != nil {
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION AS OF SYSTEM TIME must be called before any query")
 	}
-	return r.readPast(ctx, m.AsOf)
+	return tx.readPast(ctx, m.AsOf)
 }
 
 // SetTransaction runs SET TRANSACTION and SET SESSION CHARACTERISTICS.
-func (r *Runner) SetTransaction(ctx context.Context, st *ast.SetTransaction) error {
+func (tx *Transaction) SetTransaction(ctx context.Context, st *ast.SetTransaction) error {
+	r := tx.runner
 	if !st.Session {
-		r.WarnOutsideBlock("SET TRANSACTION")
+		tx.WarnOutsideBlock("SET TRANSACTION")
 		if st.Snapshot != nil {
-			return r.importSnapshot(ctx, *st.Snapshot)
+			return tx.importSnapshot(ctx, *st.Snapshot)
 		}
-		return r.modes(ctx, st.Modes)
+		return tx.modes(ctx, st.Modes)
 	}
 	if st.Modes.AsOf != nil {
 		return sqlerr.NotSupported("AS OF SYSTEM TIME for all transactions of a session").At(ast.Start(st.Modes.AsOf))
@@ -189,39 +194,41 @@ func (r *Runner) SetTransaction(ctx context.Context, st *ast.SetTransaction) err
 }
 
 // WarnOutsideBlock warns of a command whose effect ends with itself.
-func (r *Runner) WarnOutsideBlock(command string) {
-	if !r.InBlock() {
-		r.Notice(Warning(sqlerr.NoActiveSQLTransaction, command+" can only be used in transaction blocks"))
+func (tx *Transaction) WarnOutsideBlock(command string) {
+	if !tx.InBlock() {
+		tx.runner.Notice(Warning(sqlerr.NoActiveSQLTransaction, command+" can only be used in transaction blocks"))
 	}
 }
 
 // point finds the newest savepoint of this name.
-func (r *Runner) point(name, command string) (int, error) {
-	if r.tx.status != Block && r.tx.status != Failed {
+func (tx *Transaction) point(name, command string) (int, error) {
+	if tx.status != Block && tx.status != Failed {
 		return 0, sqlerr.New(sqlerr.NoActiveSQLTransaction, "%s can only be used in transaction blocks", command)
 	}
-	for i := range slices.Backward(r.tx.points) {
-		if r.tx.points[i].name == name {
+	for i := range slices.Backward(tx.points) {
+		if tx.points[i].name == name {
 			return i, nil
 		}
 	}
 	return 0, sqlerr.New(sqlerr.InvalidSavepoint, "savepoint %q does not exist", name)
 }
 
-func (r *Runner) rollbackTo(name string) error {
-	i, err := r.point(name, "ROLLBACK TO SAVEPOINT")
+func (tx *Transaction) rollbackTo(name string) error {
+	r := tx.runner
+	i, err := tx.point(name, "ROLLBACK TO SAVEPOINT")
 	if err != nil {
 		return err
 	}
-	p := r.tx.points[i]
+	p := tx.points[i]
 	r.host.ClosePortalsSince(p.statement)
-	if err := r.tx.txn.RollbackTo(p.mark); err != nil {
+	if err := tx.txn.RollbackTo(p.mark); err != nil {
 		return r.Translate(err)
 	}
-	r.tx.points = slices.Delete(r.tx.points, i+1, len(r.tx.points))
-	r.memory.keepSavepoints(r.tx.points)
-	r.tx.points[i].mark = r.tx.txn.Savepoint()
-	r.undoSince(&p)
-	r.tx.status, r.tx.readOnly = Block, p.readOnly
+	tx.points = slices.Delete(tx.points, i+1, len(tx.points))
+	r.memory.keepSavepoints(tx.points)
+	// The savepoint stays, and the client may return to it again.
+	tx.points[i].mark = tx.txn.Savepoint()
+	tx.undoSince(&p)
+	tx.status, tx.readOnly = Block, p.readOnly
 	return nil
 }

@@ -24,48 +24,51 @@ const EndTimeout = time.Minute
 
 // View is the catalog as the session sees it: what is committed, and what its transaction
 // has changed.
-func (r *Runner) View() *catalog.View {
-	if r.tx.catalog != nil {
-		return r.tx.catalog.View().In(r.databaseID)
+func (tx *Transaction) View() *catalog.View {
+	r := tx.runner
+	if tx.catalog != nil {
+		return tx.catalog.View().In(r.databaseID)
 	}
 	return r.Engine.Catalog.View().In(r.databaseID)
 }
 
 // RefreshCatalog lets the open transaction see what others have committed in the catalog.
-func (r *Runner) RefreshCatalog(ctx context.Context) error {
-	if r.tx.catalog == nil {
+func (tx *Transaction) RefreshCatalog(ctx context.Context) error {
+	if tx.catalog == nil {
 		return nil
 	}
-	return r.Translate(r.tx.catalog.Refresh(ctx))
+	return tx.runner.Translate(tx.catalog.Refresh(ctx))
 }
 
 // ready returns the plan of a statement over the catalog as it is now. The tables that it
 // changes are locked then, and stay so until the transaction ends.
-func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
-	if err := r.RefreshCatalog(ctx); err != nil {
+func (ps *Plans) ready(ctx context.Context, st *Statement) (*Plan, error) {
+	r := ps.runner
+	if err := r.Tx.RefreshCatalog(ctx); err != nil {
 		return nil, err
 	}
 	var held ddlLocks
 	for {
-		planned := r.View().DefinitionsRev()
-		plan, err := r.Plan(st)
+		// A wait for a lock lets others change the catalog. The revision tells whether the plan still holds.
+		planned := r.Tx.View().DefinitionsRev()
+		plan, err := ps.Plan(st)
 		if err == nil && plan != nil {
-			err = r.readsPast(ctx, plan.AsOf)
+			err = r.Tx.readsPast(ctx, plan.AsOf)
 		}
 		if err == nil && plan != nil {
 			var hasLocked bool
-			if hasLocked, err = r.holdPartitions(ctx, plan); hasLocked && err == nil && r.View().DefinitionsRev() != planned {
+			if hasLocked, err = r.holdPartitions(ctx, plan); hasLocked && err == nil && r.Tx.View().DefinitionsRev() != planned {
 				continue
 			}
 		}
 		if err == nil && plan != nil && !onlyValidates(st.AST) {
 			err = r.lockValidated(ctx, plan)
 		}
-		if err == nil && plan != nil && len(r.tx.drops) > 0 {
-			err = r.deleteDropped(ctx, plan)
+		if err == nil && plan != nil && len(r.Tx.drops) > 0 {
+			err = r.Tx.deleteDropped(ctx, plan)
 		}
 		if err == nil && plan != nil && plan.AsOf != nil { // the transaction has its snapshot only now
-			plan, err = r.planOverFormers(st, plan)
+			plan, err = ps.planOverFormers(st, plan)
 		}
 		if err != nil || plan == nil || !plan.DDL {
 			return plan, err
@@ -73,13 +76,13 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 		if err := r.BeginLastingEffect(); err != nil { // a function may run DDL, which stores drafts
 			return nil, err
 		}
-		hasWaited, err := r.lockForDDL(ctx, st, plan, &held)
+		hasWaited, err := r.Tx.lockForDDL(ctx, st, plan, &held)
 		if err != nil {
 			return nil, err
 		}
 		// A plan that was made under all its locks stands, whatever others have committed since. Planning
 		// again for each of their changes would never end while many sessions run DDL.
-		if !hasWaited || r.View().DefinitionsRev() == planned {
+		if !hasWaited || r.Tx.View().DefinitionsRev() == planned {
 			// A plan of DDL runs only once, because it may contain the time of its transaction.
 			plan.key = planKey{}
 			return plan, nil
@@ -98,19 +101,20 @@ type ddlLocks struct {
 
 // lockForDDL takes the locks of a plan, and then brings the transaction's catalog up to date. It does
 // nothing, and returns false, if it has done all that before the plan was made.
-func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held *ddlLocks) (hasWaited bool, err error) {
+func (tx *Transaction) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held *ddlLocks) (hasWaited bool, err error) {
+	r := tx.runner
 	name, hasName := r.nameToLock(st.AST, plan.Plan)
 	hasName = hasName && name != held.name
-	storages := slices.DeleteFunc(ChangedStorages(plan.Plan, r.View()), func(id schema.TableID) bool { return held.storages[id] })
+	storages := slices.DeleteFunc(ChangedStorages(plan.Plan, tx.View()), func(id schema.TableID) bool { return held.storages[id] })
 	// DDL on the other table of a foreign key would judge the key by its old definition, and could leave orphans.
 	related := slices.DeleteFunc(r.storagesOfValidatedKeys(plan), func(id schema.TableID) bool { return held.related[id] })
 	objects := slices.DeleteFunc(r.objectLocks(plan.Plan), func(l objectLock) bool { return held.objects[l] })
 	if held.isSynced && !hasName && len(storages)+len(related)+len(objects) == 0 {
 		return false, nil
 	}
-	t := r.Txn()
+	t := tx.Txn()
 	if hasName {
-		if err := r.lockName(ctx, t, name); err != nil {
+		if err := tx.lockName(ctx, t, name); err != nil {
 			return false, r.Translate(err)
 		}
 		held.name = name
@@ -118,7 +122,7 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	if err := r.Engine.DB.Sync(ctx); err != nil {
 		return false, r.Translate(err)
 	}
-	r.CatalogTx()
+	tx.CatalogTx()
 	change, mode := t.ChangeTableIn, changeMode(st.AST)
 	if ConcurrentIndex(plan.Plan) != nil || DropsConcurrently(st.AST) {
 		change = t.ChangeTableYielding
@@ -128,16 +132,16 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 		held.objects = map[objectLock]bool{}
 	}
 	err = t.ChangeTablesBeside(ctx, storages, related, func(id schema.TableID) error {
-		if x := r.View().Stored(id); x != nil && x.Kept != nil {
+		if x := tx.View().Stored(id); x != nil && x.Kept != nil {
 			if err := t.LockKeptTable(ctx, id, true); err != nil && !errors.Is(err, txn.ErrTableGone) {
 				return err
 			}
 		}
-		if r.tx.frame.isValidated && !t.HasWritten(id) {
-			r.tx.validated = append(r.tx.validated, id)
+		if tx.frame.isValidated && !t.HasWritten(id) {
+			tx.validated = append(tx.validated, id)
 			return t.LockTable(ctx, id, tablelock.ShareUpdateExclusive, true)
 		}
-		return change(ctx, id, modeFor(r.View().Stored(id), mode))
+		return change(ctx, id, modeFor(tx.View().Stored(id), mode))
 	})
 	// A statement locks its table before it calls nextval, so sequences come after tables here too.
 	for _, l := range objects {
@@ -158,7 +162,7 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	for _, id := range related {
 		held.related[id] = true
 	}
-	return true, r.RefreshCatalog(ctx)
+	return true, tx.RefreshCatalog(ctx)
 }
 
 // definitions is the catalog of the session's transaction, as DDL operators change it.
@@ -172,15 +176,15 @@ type definitions struct {
 // error the caller's rollback undoes the change.
 func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Change, error) {
 	r := d.runner
-	before := r.PlanOptions(r.View(), nil, r.ValuesNow())
+	before := r.Plans.Options(r.Tx.View(), nil, r.ValuesNow())
 	if err := r.inheritCreation(ctx, c); err != nil {
 		return nil, err
 	}
-	endings := r.endingsAfter(ctx, c, d.tag)
-	made, err := r.tx.catalog.Apply(ctx, c)
+	endings := r.Tx.endingsAfter(ctx, c, d.tag)
+	made, err := r.Tx.catalog.Apply(ctx, c)
 	if err == nil {
-		r.tx.endings = endings
-		err = r.memory.chargeChange(&r.tx, made, before.View, r.Engine.Catalog.View())
+		r.Tx.endings = endings
+		err = r.memory.chargeChange(&r.Tx.txState, made, before.View, r.Engine.Catalog.View())
 	}
 	if err != nil {
 		return nil, err
@@ -189,7 +193,7 @@ func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Chang
 		return made, nil
 	}
 	after := before
-	after.View, after.Catalog = r.View(), tables{r.Engine, r.View(), r.snapshot()}
+	after.View, after.Catalog = r.Tx.View(), tables{r.Engine, r.Tx.View(), r.Plans.indexesAt()}
 	return made, planner.CheckStoredCalls(before, after)
 }
 
@@ -206,11 +210,11 @@ func keepsNames(before *catalog.View, c *schema.Change) bool {
 }
 
 func (d definitions) Draft(ctx context.Context, t *schema.Table) (*schema.Table, error) {
-	return d.runner.tx.catalog.Draft(ctx, t)
+	return d.runner.Tx.catalog.Draft(ctx, t)
 }
 
 func (d definitions) NewIndexID(ctx context.Context) (schema.TableID, error) {
-	return d.runner.tx.catalog.NewIndexID(ctx)
+	return d.runner.Tx.catalog.NewIndexID(ctx)
 }
 
 // ChangedStorages returns the storages of the tables that a plan changes or drops.
@@ -242,15 +246,15 @@ func ChangedStorages(n physical.Node, view *catalog.View) (storages []schema.Tab
 }
 
 // OpenDrafts lets statements write rows to the tables that the transaction has made.
-func (r *Runner) OpenDrafts(ctx context.Context) error {
-	if r.tx.catalog == nil {
+func (tx *Transaction) OpenDrafts(ctx context.Context) error {
+	if tx.catalog == nil {
 		return nil
 	}
-	opened, err := r.tx.catalog.Open(ctx)
+	opened, err := tx.catalog.Open(ctx)
 	if err != nil || len(opened) == 0 {
 		return err
 	}
-	t := r.Txn()
+	t := tx.Txn()
 	for _, id := range opened {
 		if err := t.Own(ctx, id); err != nil {
 			return err
@@ -260,10 +264,10 @@ func (r *Runner) OpenDrafts(ctx context.Context) error {
 }
 
 // commitRows commits the transaction t, with what it has changed in the catalog.
-func (r *Runner) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) error {
-	if len(r.tx.drops) > 0 {
+func (tx *Transaction) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) error {
+	if len(tx.drops) > 0 {
 		if err := t.ValidateForDrop(ctx); err != nil {
-			defer r.giveUp(c)
+			defer tx.giveUp(c)
 			return errors.Join(err, t.Rollback(ctx))
 		}
 	}
@@ -272,30 +276,32 @@ func (r *Runner) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) erro
 		if t != nil {
 			err = t.Commit(ctx)
 		}
-		r.giveUp(c)
+		tx.giveUp(c)
 		return err
 	}
-	r.keepEnded(ctx, t, c)
+	tx.keepEnded(ctx, t, c)
+	// The change of the catalog is the commit point of the rows too, so nobody sees one without the other.
 	var gone []schema.TableID
 	err := t.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
 		gone, err = c.Commit(ctx, catalog.Rows(with))
-		r.Engine.DB.Shards.Retire(gone...)
+		tx.runner.Engine.DB.Shards.Retire(gone...)
 		return err
 	})
 	if err != nil {
-		r.giveUp(c)
+		tx.giveUp(c)
 		return err
 	}
-	r.RemoveStorages(gone)
-	if after := r.afterCatalogCommit; after != nil {
-		r.afterCatalogCommit = nil
+	tx.runner.RemoveStorages(gone)
+	if after := tx.afterCatalogCommit; after != nil {
+		tx.afterCatalogCommit = nil
 		after()
 	}
 	return nil
 }
 
 // giveUp gives up what a transaction has changed in the catalog.
-func (r *Runner) giveUp(c *catalog.Tx) {
+func (tx *Transaction) giveUp(c *catalog.Tx) {
+	r := tx.runner
 	if c == nil || c.Idle() {
 		return
 	}
@@ -328,8 +334,8 @@ func (r *Runner) RemoveStorages(storages []schema.TableID) {
 }
 
 // ApplyChange makes a change of the catalog for which there is no plan. The caller has locked its tables.
-func (r *Runner) ApplyChange(ctx context.Context, c *schema.Change) (*schema.Change, error) {
-	return definitions{runner: r}.Apply(ctx, c)
+func (tx *Transaction) ApplyChange(ctx context.Context, c *schema.Change) (*schema.Change, error) {
+	return definitions{runner: tx.runner}.Apply(ctx, c)
 }
 
 // ConcurrentIndex returns the plan of CREATE INDEX CONCURRENTLY, nil for another.
@@ -347,11 +353,12 @@ func DropsConcurrently(stmt ast.Stmt) bool {
 }
 
 // PlanWithoutLocks shows what a DDL statement is about to change. It fails if the session may not run it.
-func (r *Runner) PlanWithoutLocks(ctx context.Context, st *Statement) (*Plan, error) {
-	if err := cmp.Or(r.alone(st.AST), r.SyncCatalog(ctx)); err != nil {
+func (ps *Plans) PlanWithoutLocks(ctx context.Context, st *Statement) (*Plan, error) {
+	r := ps.runner
+	if err := cmp.Or(r.alone(st.AST), r.Tx.SyncCatalog(ctx)); err != nil {
 		return nil, err
 	}
-	p, err := r.Plan(st)
+	p, err := ps.Plan(st)
 	if err != nil {
 		return nil, err
 	}

@@ -6,34 +6,43 @@ import "context"
 // out. But the run that usually follows checks its plan against the catalog anyway. So those messages trust this
 // node's copy, and the connection serves them again if the run finds another; see pgwire.ErrRepeat.
 
+// Description is the part of a Runner that remembers by which catalog it has answered those messages.
+type Description struct {
+	runner *Runner
+	// revision is that of the catalog by which a Parse has been answered that its run has yet to confirm, or 0.
+	revision int64
+}
+
 // SyncCatalogForParse is SyncCatalog for a Parse message. With mayRepeat it leaves that to the statement's run.
-func (r *Runner) SyncCatalogForParse(ctx context.Context, mayRepeat bool) error {
+func (ds *Description) SyncCatalogForParse(ctx context.Context, mayRepeat bool) error {
+	r := ds.runner
 	// A transaction that keeps its snapshot takes no further timestamp, and so would check nothing.
-	if !mayRepeat || r.tx.catalog != nil || r.tx.txn != nil && r.tx.txn.Snapshot() != 0 || !r.Vars.Values().Shortcuts {
-		return r.SyncCatalog(ctx)
+	if !mayRepeat || r.Tx.catalog != nil || r.Tx.txn != nil && r.Tx.txn.Snapshot() != 0 || !r.Vars.Values().Shortcuts {
+		return r.Tx.SyncCatalog(ctx)
 	}
-	r.described = r.View().DefinitionsRev()
+	ds.revision = r.Tx.View().DefinitionsRev()
 	return nil
 }
 
-// IsAsDescribed reports whether the plan of a client's statement fits the answers to its earlier messages.
-func (r *Runner) IsAsDescribed(p *Plan) bool {
-	return r.described == 0 || r.described == p.definitions || r.Routines.InCall()
+// Fits reports whether the plan of a client's statement fits the answers to its earlier messages.
+func (ds *Description) Fits(p *Plan) bool {
+	return ds.revision == 0 || ds.revision == p.definitions || ds.runner.Routines.InCall()
 }
 
-// IsDescriptionOutdated reports whether an error of a statement that has not run may be due to those answers.
-func (r *Runner) IsDescriptionOutdated(ctx context.Context) bool {
-	return r.described != 0 && !r.Routines.InCall() && r.SyncCatalog(ctx) == nil && r.View().DefinitionsRev() != r.described
+// IsOutdated reports whether an error of a statement that has not run may be due to those answers.
+func (ds *Description) IsOutdated(ctx context.Context) bool {
+	r := ds.runner
+	return ds.revision != 0 && !r.Routines.InCall() && r.Tx.SyncCatalog(ctx) == nil && r.Tx.View().DefinitionsRev() != ds.revision
 }
 
-// ForgetDescription follows the run.
-func (r *Runner) ForgetDescription() { r.described = 0 }
+// Forget follows the run.
+func (ds *Description) Forget() { ds.revision = 0 }
 
 // UncountStatement takes EnterStatement back, for a statement that has had no effect and will come again.
-func (r *Runner) UncountStatement() {
-	if r.tx.status == Implicit && r.tx.statements == 1 {
-		r.discardTransaction()
+func (tx *Transaction) UncountStatement() {
+	if tx.status == Implicit && tx.statements == 1 {
+		tx.discard()
 	} else {
-		r.tx.statements--
+		tx.statements--
 	}
 }

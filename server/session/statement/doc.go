@@ -1,7 +1,18 @@
 // Package statement runs the statements of a session and holds its transaction. It knows neither the
 // messages of the protocol nor portals; package session adds those, and is this package's [Host].
 // Features that run inside a statement, such as packages timescale, maintenance and dump, are built on
-// the exported methods of [Runner]. Only this package changes the state of the transaction directly.
+// the exported methods of [Runner] and its parts. Only this package changes the state of the transaction directly.
+//
+// # The parts of a Runner
+//
+// The Runner itself runs statements. Callers name the part that has the rest, as in r.Tx.Commit.
+//
+//   - [Transaction] has the open transaction (tx.go, control.go, ddl.go, slicedrop.go, snapshot.go).
+//   - [Identity] has the roles, and guards the settings (role.go, settings.go, system.go).
+//   - [Plans] makes and keeps plans (plan.go, catchup.go).
+//   - [Temporary] has the temporary objects (temporary.go).
+//   - [Forwarder] and [Worker] are the two sides of a forwarded statement (origin.go, worker.go).
+//   - [Confirmation] and [Description] put off checks that take a round trip (confirm.go, description.go).
 //
 // # The life of a statement
 //
@@ -38,7 +49,7 @@
 // transaction, which ends at Sync or at the end of the query string. A statement that is the only
 // one in its implicit transaction (autocommit) is committed before its CommandComplete is sent.
 //
-// DDL is transactional. Statements are planned over [Runner.View], which is the committed catalog
+// DDL is transactional. Statements are planned over [Transaction.View], which is the committed catalog
 // plus the transaction's own changes. DDL locks the tables that it changes, and other sessions
 // see nothing of it before the commit.
 //

@@ -180,7 +180,7 @@ func (r *Runner) Fail(err error, text string) error {
 		return err
 	}
 	c := *e
-	if t, columns := write.Shown(e); t != nil && !r.mayRead(t, columns) {
+	if t, columns := write.Shown(e); t != nil && !r.Identity.mayRead(t, columns) {
 		c.Detail = ""
 	}
 	c.Pos = characters(text, c.Pos)
@@ -189,17 +189,17 @@ func (r *Runner) Fail(err error, text string) error {
 
 // failed notes that something in the current transaction has failed.
 func (r *Runner) failed() {
-	switch r.tx.status {
+	switch r.Tx.status {
 	case Block:
-		r.tx.status = Failed
-		r.abandon()
-		saved := r.tx.saved
-		if n := len(r.tx.points); n > 0 {
-			saved = r.tx.points[n-1].saved
+		r.Tx.status = Failed
+		r.Tx.abandon()
+		saved := r.Tx.saved
+		if n := len(r.Tx.points); n > 0 {
+			saved = r.Tx.points[n-1].saved
 		}
 		r.Vars.Restore(saved)
 	case Implicit:
-		r.abandon()
+		r.Tx.abandon()
 	case NoTransaction, Failed: // there is nothing to give up
 	}
 }

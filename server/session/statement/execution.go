@@ -73,13 +73,13 @@ type Execution struct {
 
 // open opens a plan that the sink has accepted.
 func (r *Runner) open(ctx context.Context, req Request, p *Plan, how *Opening) (*Execution, error) {
-	defer func() { r.tx.frame.shown = nil }()
-	e := &Execution{Plan: p, OpenedBy: r.tx.statements}
+	defer func() { r.Tx.frame.shown = nil }()
+	e := &Execution{Plan: p, OpenedBy: r.Tx.statements}
 	if how.Input == nil && how.Profile == nil {
 		e.statement = req.Statement
 	}
 	if how.Lifetime == LastingOnDemand && fetchesOnDemand(p.Prepared) {
-		r.CommitLate()
+		r.Tx.CommitLate()
 		r.saveForRestart()
 		e.onDemand = &onDemand{runner: r}
 	}
@@ -94,10 +94,10 @@ func (r *Runner) open(ctx context.Context, req Request, p *Plan, how *Opening) (
 		return nil, err
 	}
 	if e.onDemand != nil {
-		e.onDemand.snapshot = r.tx.txn.OpenCursor()
+		e.onDemand.snapshot = r.Tx.txn.OpenCursor()
 	}
 	if req.Origin == FromFunction {
-		r.tx.frame.plan = p.Prepared // the body of a loop runs statements while the plan is open
+		r.Tx.frame.plan = p.Prepared // the body of a loop runs statements while the plan is open
 	}
 	return e, nil
 }
@@ -105,18 +105,18 @@ func (r *Runner) open(ctx context.Context, req Request, p *Plan, how *Opening) (
 func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, how *Opening) error {
 	p, from := e.Plan.Prepared, req.Origin
 	if _, runsQuery := p.Plan.(*physical.CreateTableAs); runsQuery || !p.DDL {
-		if err := r.OpenDrafts(ctx); err != nil {
+		if err := r.Tx.OpenDrafts(ctx); err != nil {
 			return err
 		}
 	}
-	t, err := r.TxnAtSnapshot(ctx)
+	t, err := r.Tx.TxnAtSnapshot(ctx)
 	if err == nil {
 		err = r.checkPlan(whenReadable, from, e.Plan)
 	}
 	if err != nil {
 		return err
 	}
-	r.noteWriter(p.Writes)
+	r.Tx.noteWriter(p.Writes)
 	t.Swept = p.Swept
 	if p.Writes || p.Locks != "" {
 		r.Advisory.HoldUnlocksBack()
@@ -131,16 +131,16 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if e.Context, err = r.newContext(ctx, how.Params, batchRows); err != nil {
 		return err
 	}
-	if r.tx.frame.clientPlan = nil; from == FromClient {
-		r.tx.frame.clientPlan = p
+	if r.Tx.frame.clientPlan = nil; from == FromClient {
+		r.Tx.frame.clientPlan = p
 	}
 	q := e.Context
-	if r.HidesCounts(p) {
+	if r.Identity.HidesCounts(p) {
 		q.Rows = q.Rows.WithoutExamined()
 	}
 	e.dueSearch = r.beginDueSearch(e.Plan, q.Rows)
 	if p.RunAs != 0 {
-		q.Session.User = r.View().ObjectByID(p.RunAs).Name
+		q.Session.User = r.Tx.View().ObjectByID(p.RunAs).Name
 		q.Session.Sequences = r.Sequences.As(p.RunAs)
 		q.System = r.host.Functions(r.system(), true)
 	}
@@ -152,8 +152,8 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 		r.allowCalls(p, q)
 	}
 	if p.Routines {
-		r.tx.frame.plan, q.CallsRoutines = p, true
-		r.LockEagerly()
+		r.Tx.frame.plan, q.CallsRoutines = p, true
+		r.Tx.LockEagerly()
 	}
 	// Functions, later statements and the body of a loop use the transaction between two rows. A worker
 	// that began a scan meanwhile, as for the right side of a join, would race with them and see their writes.

@@ -14,9 +14,9 @@ import (
 
 // advanceExpiry follows each new statement snapshot. Rows expire between snapshots and never
 // within one, so a REPEATABLE READ transaction keeps the instant of its first statement.
-func (r *Runner) advanceExpiry() {
-	if r.tx.expiry.IsZero() || !r.KeepsSnapshot() {
-		r.tx.expiry = r.Engine.Clock()
+func (tx *Transaction) advanceExpiry() {
+	if tx.expiry.IsZero() || !tx.KeepsSnapshot() {
+		tx.expiry = tx.runner.Engine.Clock()
 	}
 }
 
@@ -30,17 +30,17 @@ func (e *Engine) CheckClock(at time.Time) error {
 }
 
 // expiryTime returns the instant by which the current statement judges whether a row has expired.
-func (r *Runner) expiryTime() time.Time {
+func (tx *Transaction) expiryTime() time.Time {
 	switch {
-	case !r.tx.asOf.IsZero():
-		return r.tx.asOf
-	case r.tx.expiry.IsZero():
-		return r.Engine.Clock()
+	case !tx.asOf.IsZero():
+		return tx.asOf
+	case tx.expiry.IsZero():
+		return tx.runner.Engine.Clock()
 	}
-	return r.tx.expiry
+	return tx.expiry
 }
 
-func (k keySession) ExpiryTime() time.Time { return k.runner.expiryTime() }
+func (k keySession) ExpiryTime() time.Time { return k.runner.Tx.expiryTime() }
 
 // beginWithoutExpired is PlanAtSnapshot for a statement that may be DDL. DDL works on stored rows, so it
 // first deletes the expired rows that would change its outcome. The deletes belong to the
@@ -60,17 +60,17 @@ func (r *Runner) beginWithoutExpired(ctx context.Context, st *Statement) (*Plan,
 	if err := r.writable(p); err != nil {
 		return nil, err
 	}
-	if err := r.Authorize(p.Prepared); err != nil {
+	if err := r.Identity.Authorize(p.Prepared); err != nil {
 		return nil, err
 	}
-	if _, err := r.TxnAtSnapshot(ctx); err != nil { // it advances the expiry time
+	if _, err := r.Tx.TxnAtSnapshot(ctx); err != nil { // it advances the expiry time
 		return nil, err
 	}
-	if err := r.Engine.CheckClock(r.expiryTime()); err != nil {
+	if err := r.Engine.CheckClock(r.Tx.expiryTime()); err != nil {
 		return nil, err
 	}
 	for _, t := range tables {
-		purge := foreignkey.Statement{Text: "DELETE FROM " + expiry.TableAs(t) + " WHERE " + expiry.Condition(t, r.expiryTime())}
+		purge := foreignkey.Statement{Text: "DELETE FROM " + expiry.TableAs(t) + " WHERE " + expiry.Condition(t, r.Tx.expiryTime())}
 		if err := r.runInternal(ctx, func() foreignkey.Statement { return purge }, func(*vector.Batch) {}); err != nil {
 			return nil, err
 		}
@@ -91,7 +91,7 @@ func (r *Runner) tablesToPurge(p *Plan) (tables []*schema.Table) {
 		changed, readsRows = []*schema.Table{n.Table}, n.Index().Unique || len(n.Derived) > 0
 	}
 	for _, after := range changed {
-		before := r.View().TableByID(after.ID)
+		before := r.Tx.View().TableByID(after.ID)
 		if before == nil {
 			continue
 		}
@@ -107,5 +107,5 @@ func (r *Runner) tablesToPurge(p *Plan) (tables []*schema.Table) {
 // sessionClock implements op.Clock. In a worker it has the time of the origin.
 type sessionClock struct{ r *Runner }
 
-func (c sessionClock) Now() time.Time                { return c.r.Engine.Clock().Add(c.r.clockOffset) }
+func (c sessionClock) Now() time.Time                { return c.r.Engine.Clock().Add(c.r.Worker.clockOffset) }
 func (c sessionClock) CheckClock(at time.Time) error { return c.r.Engine.CheckClock(at) }

@@ -8,12 +8,13 @@ import (
 
 // planOverFormers returns p, the plan of st, unless p reads tables that have been rewritten since the
 // transaction's snapshot. It then plans st over their former storages.
-func (r *Runner) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
-	x := r.tx.txn
+func (ps *Plans) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
+	r := ps.runner
+	x := r.Tx.txn
 	if x == nil || x.Snapshot() == 0 || p.DDL || st.inner {
 		return p, nil
 	}
-	view := r.View()
+	view := r.Tx.View()
 	var formers []*schema.Table
 	var written []schema.TableID
 	for _, a := range p.Access {
@@ -22,7 +23,7 @@ func (r *Runner) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
 				written = append(written, t.ID)
 			}
 			// A former storage lacks the transaction's own rows. For a read of the past it may be gone.
-			if f := t.StoredAt(x.Snapshot()); f != nil && !x.HasWritten(t.Storage()) && (r.tx.asOf.IsZero() || r.Engine.hasShards(f)) {
+			if f := t.StoredAt(x.Snapshot()); f != nil && !x.HasWritten(t.Storage()) && (r.Tx.asOf.IsZero() || r.Engine.hasShards(f)) {
 				formers = append(formers, f)
 			}
 		}
@@ -35,5 +36,5 @@ func (r *Runner) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.planOver(st, view)
+	return ps.planOver(st, view)
 }

@@ -66,29 +66,29 @@ func (r *Runner) Nested(run func() error) error {
 	if r.MustRestart() {
 		return txn.ErrConflict // the outer statement will restart and call the function again
 	}
-	r.tx.alone = false
-	r.tx.ran++
-	if t := r.tx.txn; t != nil { // a SET clause may have changed lock_timeout
+	r.Tx.alone = false
+	r.Tx.ran++
+	if t := r.Tx.txn; t != nil { // a SET clause may have changed lock_timeout
 		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
 	}
-	t := r.Txn()
-	outer, expiry, swept := r.suspendedFrame(), r.tx.expiry, t.Swept
+	t := r.Tx.Txn()
+	outer, expiry, swept := r.suspendedFrame(), r.Tx.expiry, t.Swept
 	outer.hasSnapshot, outer.shown = false, nil // the inner statements take later snapshots
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
-	keys, resumeAdvisory := r.foreign.Suspend(), r.Advisory.Nest()
-	r.triggers.Suspend()
-	r.tx.frame = frame{outer: &outer.frame, caller: outer.caller, unconfigured: outer.unconfigured, undoMemory: &outer.innerUndo}
+	keys, resumeAdvisory := r.Tx.foreign.Suspend(), r.Advisory.Nest()
+	r.Tx.triggers.Suspend()
+	r.Tx.frame = frame{outer: &outer.frame, caller: outer.caller, unconfigured: outer.unconfigured, undoMemory: &outer.innerUndo}
 	defer func() {
-		r.tx.frame, t.Swept = outer.frame, swept
+		r.Tx.frame, t.Swept = outer.frame, swept
 		if *outer = (suspendedFrame{}); len(r.spareFrames) < maxSpareFrames {
 			r.spareFrames = append(r.spareFrames, outer)
 		}
 		if !expiry.IsZero() {
-			r.tx.expiry = expiry
+			r.Tx.expiry = expiry
 		}
 		resumeAdvisory()
-		r.foreign.Resume(keys)
-		r.triggers.Resume()
+		r.Tx.foreign.Resume(keys)
+		r.Tx.triggers.Resume()
 		t.Resume(&suspended)
 	}()
 	return run()
@@ -106,9 +106,9 @@ const maxSpareFrames = 8
 func (r *Runner) suspendedFrame() *suspendedFrame {
 	n := len(r.spareFrames)
 	if n == 0 {
-		return &suspendedFrame{frame: r.tx.frame}
+		return &suspendedFrame{frame: r.Tx.frame}
 	}
 	s := r.spareFrames[n-1]
-	s.frame, r.spareFrames = r.tx.frame, r.spareFrames[:n-1]
+	s.frame, r.spareFrames = r.Tx.frame, r.spareFrames[:n-1]
 	return s
 }

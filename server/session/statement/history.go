@@ -21,7 +21,7 @@ func (r *Runner) bypass() txn.Bypass {
 // mayExceedQuota lets the owner of a table load a dump of it, which may have been taken while the table was full.
 // The owner could remove the quota anyway.
 func (r *Runner) mayExceedQuota(t *schema.Table) bool {
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	return err == nil && (a.IsSuperuser || privilege.Owns(a.View, a.Current.ID, t.Owner))
 }
 
@@ -37,7 +37,7 @@ func (r *Runner) checkTruncate(ctx context.Context, p *Plan) error {
 		}
 	}
 	for i := 0; i < len(tables) && !r.bypass().Deletes; i++ {
-		if err := r.Authorize(p.Prepared); err != nil { // the refusal tells that there are old rows
+		if err := r.Identity.Authorize(p.Prepared); err != nil { // the refusal tells that there are old rows
 			return err
 		}
 		if err := r.Engine.Rollups.CheckTruncate(ctx, tables[i]); err != nil {
@@ -50,7 +50,7 @@ func (r *Runner) checkTruncate(ctx context.Context, p *Plan) error {
 // inheritCreation lets the slices of the hypertables that a change has rewritten keep their creation times.
 func (r *Runner) inheritCreation(ctx context.Context, c *schema.Change) error {
 	for _, t := range c.Tables {
-		old := r.View().TableByID(t.ID)
+		old := r.Tx.View().TableByID(t.ID)
 		if old == nil || !old.FixedOrigin || !old.Sliced() || !t.Sliced() || old.Storage() == t.Storage() {
 			continue
 		}

@@ -29,26 +29,26 @@ type keySession struct{ runner *Runner }
 
 var _ foreignkey.Session = keySession{}
 
-func (k keySession) View() *catalog.View          { return k.runner.View() }
-func (k keySession) Txn() *txn.Txn                { return k.runner.tx.txn }
-func (k keySession) LockEagerly()                 { k.runner.LockEagerly() }
+func (k keySession) View() *catalog.View          { return k.runner.Tx.View() }
+func (k keySession) Txn() *txn.Txn                { return k.runner.Tx.txn }
+func (k keySession) LockEagerly()                 { k.runner.Tx.LockEagerly() }
 func (k keySession) Settings() *settings.Values   { return k.runner.Vars.Values() }
 func (k keySession) ValueFormat() *value.Settings { return k.runner.ValuesNow() }
 
 func (k keySession) ChecksAtCommit() bool {
-	tx := &k.runner.tx
+	tx := &k.runner.Tx.txState
 	return tx.frame.checksAtCommit && tx.alone && tx.again
 }
 
 func (k keySession) EstimateRows(t *schema.Table) (int64, bool) { return k.runner.Engine.rows(t) }
 
 func (k keySession) MayRead(t *schema.Table, columns []schema.ColumnID) bool {
-	return k.runner.mayRead(t, columns)
+	return k.runner.Identity.mayRead(t, columns)
 }
 
 func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
-	x := k.runner.Txn()
-	for _, each := range k.runner.View().WithPartitions(t) {
+	x := k.runner.Tx.Txn()
+	for _, each := range k.runner.Tx.View().WithPartitions(t) {
 		if err := x.LockTable(ctx, each.Storage(), tablelock.Share, true); err != nil {
 			return err
 		}
@@ -67,17 +67,17 @@ func (r *Runner) runInternal(ctx context.Context, write func() foreignkey.Statem
 	return r.Retry(ctx, serverLevel, nil, func() error {
 		each(nil)
 		for {
-			view := r.View()
+			view := r.Tx.View()
 			sql := write()
 			if sql.Text == "" {
 				return nil
 			}
-			st, err := r.innerStatement(sql.Text, sql.Types)
+			st, err := r.Plans.innerStatement(sql.Text, sql.Types)
 			if err != nil {
 				return err
 			}
 			plan, err := r.PlanAtSnapshot(ctx, st)
-			if r.View().DefinitionsRev() != view.DefinitionsRev() && ctx.Err() == nil {
+			if r.Tx.View().DefinitionsRev() != view.DefinitionsRev() && ctx.Err() == nil {
 				continue // something may have another name
 			}
 			if err != nil {
@@ -111,13 +111,13 @@ func (r *Runner) RunInternalPlan(ctx context.Context, p *Plan, sql foreignkey.St
 
 // runInternalPlan also keeps the operators for the next run, if p is the plan of a statement st.
 func (r *Runner) runInternalPlan(ctx context.Context, st *Statement, p *Plan, sql foreignkey.Statement, each func(*vector.Batch)) error {
-	r.LockEagerly()
+	r.Tx.LockEagerly()
 	// As in PostgreSQL, the BEFORE triggers, defaults and checks of a referential action run as the
 	// table's owner, because the client may have no privileges on that table or on what they use.
 	needsRole := p.Routines || slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return a.OnCall })
 	if i := slices.IndexFunc(p.Access, writesRows); needsRole && i >= 0 {
-		if table := r.View().TableByID(schema.TableID(p.Access[i].Relation)); table != nil {
-			restore, err := r.ActAsOwner(table)
+		if table := r.Tx.View().TableByID(schema.TableID(p.Access[i].Relation)); table != nil {
+			restore, err := r.Identity.ActAsOwner(table)
 			if err != nil {
 				return err
 			}
@@ -125,7 +125,7 @@ func (r *Runner) runInternalPlan(ctx context.Context, st *Statement, p *Plan, sq
 		}
 	}
 	// The statement has no frame of its own.
-	defer func(outer *planner.Prepared) { r.tx.frame.plan = outer }(r.tx.frame.plan)
+	defer func(outer *planner.Prepared) { r.Tx.frame.plan = outer }(r.Tx.frame.plan)
 	_, err := r.Run(ctx, Request{Origin: fromServer, Statement: st, Plan: p}, Sink{
 		Accept: func(*Plan) (Opening, error) {
 			return Opening{Params: sql.Params, skipsTriggers: !sql.FiresTriggers}, nil
@@ -142,19 +142,19 @@ func (r *Runner) runInternalPlan(ctx context.Context, st *Statement, p *Plan, sq
 }
 
 // innerStatement returns a statement of the server's own, with the plan that it had the last time.
-func (r *Runner) innerStatement(text string, given []types.Type) (*Statement, error) {
+func (ps *Plans) innerStatement(text string, given []types.Type) (*Statement, error) {
 	key := fmt.Sprint(text, given)
-	if st := r.internal[key]; st != nil {
+	if st := ps.internal[key]; st != nil {
 		return st, nil
 	}
-	list, err := parse.Parse(text, r.ParseOptions())
+	list, err := parse.Parse(text, ps.runner.ParseOptions())
 	if err != nil {
 		return nil, err
 	}
-	if r.internal == nil || len(r.internal) >= innerStatements {
-		r.plans.RemoveAll(quota.Internal)
-		r.internal = map[string]*Statement{}
+	if ps.internal == nil || len(ps.internal) >= innerStatements {
+		ps.cache.RemoveAll(quota.Internal)
+		ps.internal = map[string]*Statement{}
 	}
-	r.internal[key] = &Statement{Text: text, AST: list[0].AST, ParamTypes: given, inner: true, Kind: quota.Internal}
-	return r.internal[key], nil
+	ps.internal[key] = &Statement{Text: text, AST: list[0].AST, ParamTypes: given, inner: true, Kind: quota.Internal}
+	return ps.internal[key], nil
 }

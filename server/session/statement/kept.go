@@ -16,13 +16,14 @@ import (
 
 // endingsAfter returns the transaction's endings as they will be after a change. It has to precede the
 // change, because the positions of dropped sequences are gone afterwards.
-func (r *Runner) endingsAfter(ctx context.Context, c *schema.Change, tag string) kept.Endings {
+func (tx *Transaction) endingsAfter(ctx context.Context, c *schema.Change, tag string) kept.Endings {
+	r := tx.runner
 	keepFor := r.Vars.Values().KeepDropped
 	if keepFor == 0 || r.Engine.Kept == nil {
-		return r.tx.endings
+		return tx.endings
 	}
-	return r.tx.endings.With(kept.Statement{
-		Before: r.View(), Committed: r.Engine.Catalog.View(), Change: c, Tag: tag, KeepFor: keepFor,
+	return tx.endings.With(kept.Statement{
+		Before: tx.View(), Committed: r.Engine.Catalog.View(), Change: c, Tag: tag, KeepFor: keepFor,
 		MayKeepRollups: r.Engine.Cluster.View().Level() >= cluster.LevelKeptRollups,
 		Position: func(o *schema.Object) (schema.SequencePosition, error) {
 			last, called, err := r.Sequences.State(ctx, uint32(o.ID))
@@ -32,11 +33,11 @@ func (r *Runner) endingsAfter(ctx context.Context, c *schema.Change, tag string)
 }
 
 // keepEnded adds the kept tables to a change that is about to commit.
-func (r *Runner) keepEnded(ctx context.Context, t *txn.Txn, c *catalog.Tx) {
-	if len(r.tx.endings) == 0 {
+func (tx *Transaction) keepEnded(ctx context.Context, t *txn.Txn, c *catalog.Tx) {
+	if len(tx.endings) == 0 {
 		return
 	}
-	lost, reason := r.Engine.Kept.Keep(ctx, r.tx.endings, t, c)
+	lost, reason := tx.runner.Engine.Kept.Keep(ctx, tx.endings, t, c)
 	if len(lost) == 0 {
 		return
 	}
@@ -44,5 +45,5 @@ func (r *Runner) keepEnded(ctx context.Context, t *txn.Txn, c *catalog.Tx) {
 	if len(lost) > 1 {
 		what += fmt.Sprintf(" and %d more", len(lost)-1)
 	}
-	r.Notice(Warning(sqlerr.Warning, "the old rows of "+what+" are not kept").WithDetail("They are erased at once, because %v.", reason))
+	tx.runner.Notice(Warning(sqlerr.Warning, "the old rows of "+what+" are not kept").WithDetail("They are erased at once, because %v.", reason))
 }

@@ -32,7 +32,7 @@ func NewLoad(r *Runner, p *Plan) *Load {
 	// Functions could look for the rows in the old storage, and so would the foreign keys of an ancestor.
 	insert, ok := p.Plan.(*physical.Insert)
 	if !ok || !r.Vars.Values().Shortcuts || p.Routines || insert.Triggers != nil || insert.Routing != nil || !shortcut.DraftLoad.Allows(insert.Table) ||
-		slices.ContainsFunc(r.View().Lineage(insert.Table), shortcut.References.AnyIn) {
+		slices.ContainsFunc(r.Tx.View().Lineage(insert.Table), shortcut.References.AnyIn) {
 		return nil
 	}
 	return &Load{r: r, insert: insert}
@@ -128,7 +128,7 @@ func (l *Load) newDraft(ctx context.Context) (*schema.Table, txn.Derive, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	draft, err := l.r.CatalogTx().Draft(ctx, l.insert.Table)
+	draft, err := l.r.Tx.CatalogTx().Draft(ctx, l.insert.Table)
 	return draft, func(b *vector.Batch) (*vector.Batch, error) { return deriver.Derive(l.q, b) }, err
 }
 
@@ -138,16 +138,16 @@ func (l *Load) replaceStorage(ctx context.Context, draft *schema.Table) error {
 	if err := l.ChangeTable(ctx, planned.Storage()); err != nil {
 		return err
 	}
-	if err := r.RefreshCatalog(ctx); err != nil {
+	if err := r.Tx.RefreshCatalog(ctx); err != nil {
 		return err
 	}
-	view := r.View()
+	view := r.Tx.View()
 	t := view.TableByID(planned.ID)
 	if t == nil || t.Version != planned.Version {
 		return sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed while it was loaded", planned.Name)
 	}
 	t = t.Clone()
 	ddl.UseDraft(t, draft)
-	_, err := r.ApplyChange(ctx, &schema.Change{At: view.DefinitionsRev(), Tables: []*schema.Table{t}})
+	_, err := r.Tx.ApplyChange(ctx, &schema.Change{At: view.DefinitionsRev(), Tables: []*schema.Table{t}})
 	return err
 }

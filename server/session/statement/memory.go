@@ -61,7 +61,7 @@ func (r *Runner) ChargePortal(charged *int64, name string, st *Statement, of *Pl
 func (r *Runner) ReleasePortal(charged *int64) { r.memory.revert(charged, 0) }
 
 // chargeSavepoint charges p, which is about to follow the savepoints of tx.
-func (m *stateMemory) chargeSavepoint(tx *transaction, p *savepoint, values *settings.Values) error {
+func (m *stateMemory) chargeSavepoint(tx *txState, p *savepoint, values *settings.Values) error {
 	var previous quota.StateVersion
 	if n := len(tx.points); n > 0 {
 		previous = tx.points[n-1].version
@@ -82,7 +82,7 @@ func (m *stateMemory) keepSavepoints(points []savepoint) {
 
 // chargeChange charges the change that has turned before into the view of tx. committed is the
 // catalog without the transaction's changes.
-func (m *stateMemory) chargeChange(tx *transaction, c *schema.Change, before, committed *catalog.View) error {
+func (m *stateMemory) chargeChange(tx *txState, c *schema.Change, before, committed *catalog.View) error {
 	var added, removed int64
 	count := func(id schema.ObjectID) {
 		added += uncommittedSize(tx.catalog.View(), committed, id)
@@ -121,7 +121,7 @@ func (m *stateMemory) endTransaction() {
 	m.revert(&m.definitions, 0)
 }
 
-func versionOf(tx *transaction, values *settings.Values) quota.StateVersion {
+func versionOf(tx *txState, values *settings.Values) quota.StateVersion {
 	v := quota.StateVersion{Settings: values, DefinedBytes: tx.definedBytes}
 	if tx.catalog != nil {
 		v.Tables = len(tx.catalog.View().All().Tables())

@@ -28,9 +28,9 @@ func (st *Statement) chargePlan(r *Runner) {
 		return
 	}
 	p.isCharged = true
-	r.plans.Add(st.Kind, st, p.size(), func() {
+	r.Plans.cache.Add(st.Kind, st, p.size(), func() {
 		p.isCharged = false
-		r.resting.forget(p.Prepared)
+		r.Plans.resting.forget(p.Prepared)
 		switch {
 		case st.LastPlan != p: // it has been replaced
 		case st.at.IsZero():

@@ -109,13 +109,13 @@ func chooseMode(f facts) mode {
 
 // txFacts returns the facts that do not depend on a plan.
 func (r *Runner) txFacts() facts {
-	return alone.when(r.tx.alone) | retried.when(r.tx.again) | noShortcuts.when(!r.Vars.Values().Shortcuts) | r.tx.frame.promised
+	return alone.when(r.Tx.alone) | retried.when(r.Tx.again) | noShortcuts.when(!r.Vars.Values().Shortcuts) | r.Tx.frame.promised
 }
 
 // modeOf returns the mode of a plan in the running statement. known is what only the caller can tell.
 func (r *Runner) modeOf(p *Plan, known facts) mode {
-	f := known | r.txFacts() | runsToEnd.when(r.tx.frame.delivery.runsToEnd(p)) |
-		hasRead.when(r.tx.txn != nil && r.tx.txn.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
+	f := known | r.txFacts() | runsToEnd.when(r.Tx.frame.delivery.runsToEnd(p)) |
+		hasRead.when(r.Tx.txn != nil && r.Tx.txn.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
 	// The other facts take a walk through the plan, so they are gathered only where they can matter.
 	if !f.has(alone) {
 		f |= locksOneRow.when(r.keyLockOf(p) != nil)
@@ -134,6 +134,6 @@ func (r *Runner) ExpectOnlyInserts() { r.promise(onlyInserts) }
 func (r *Runner) ExpectLastBatch() bool { return r.promise(lastBatch) == txn.LastKeysAtCommit }
 
 func (r *Runner) promise(f facts) txn.KeyTiming {
-	r.tx.frame.promised |= f
-	return r.Txn().Keys
+	r.Tx.frame.promised |= f
+	return r.Tx.Txn().Keys
 }

@@ -64,12 +64,12 @@ func (r *Runner) nameToLock(stmt ast.Stmt, plan physical.Node) (key txn.Advisory
 }
 
 // lockName takes such a lock until the transaction ends.
-func (r *Runner) lockName(ctx context.Context, t *txn.Txn, key txn.AdvisoryKey) error {
-	if r.tx.names == nil {
+func (tx *Transaction) lockName(ctx context.Context, t *txn.Txn, key txn.AdvisoryKey) error {
+	if tx.names == nil {
 		// Unlike the session's advisory locks, these may be lost without ending the session.
-		r.tx.names = r.Engine.DB.Advisory(replica.SessionID(r.pid), func() {})
+		tx.names = tx.runner.Engine.DB.Advisory(replica.SessionID(tx.runner.pid), func() {})
 	}
-	_, err := r.tx.names.Lock(ctx, nil, key, false, replica.WaitForLock, t.Timeout)
+	_, err := tx.names.Lock(ctx, nil, key, false, replica.WaitForLock, t.Timeout)
 	if errors.Is(err, txn.ErrLost) || errors.Is(err, replica.ErrLocksLost) {
 		return nil
 	}
@@ -77,9 +77,9 @@ func (r *Runner) lockName(ctx context.Context, t *txn.Txn, key txn.AdvisoryKey) 
 }
 
 // unlockNames follows the transaction's commit or rollback.
-func (r *Runner) unlockNames() {
-	if r.tx.names != nil {
-		r.tx.names.Close()
-		r.tx.names = nil
+func (tx *Transaction) unlockNames() {
+	if tx.names != nil {
+		tx.names.Close()
+		tx.names = nil
 	}
 }

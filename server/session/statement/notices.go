@@ -76,7 +76,7 @@ func (rs routineSession) Notice(n *sqlerr.Error) {
 
 // flushNotices sends the waiting notices in the middle of a statement.
 func (r *Runner) flushNotices() {
-	if len(r.notices) > 0 && r.NeedOrigin() != nil { // a worker could only pile them up
+	if len(r.notices) > 0 && r.Worker.NeedOrigin() != nil { // a worker could only pile them up
 		r.notices = r.notices[:0]
 	}
 	if r.replies != nil && len(r.notices) > 0 {

@@ -28,7 +28,7 @@ func (d *onDemand) next(e *Execution) (b *vector.Batch, err error) {
 	r := d.runner
 	err = r.Nested(func() (err error) {
 		d.snapshot.Enter()
-		r.tx.frame.plan = e.Plan.Prepared
+		r.Tx.frame.plan = e.Plan.Prepared
 		if b, err = e.root.Next(); r.MustRestart() {
 			b, err = nil, txn.ErrConflict
 		}

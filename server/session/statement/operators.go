@@ -39,7 +39,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	mayEndEarly := !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
 	isPartial := p.Effect != expr.Pure && mayEndEarly
 	if e.statement != nil && e.onDemand == nil {
-		if o, ok := r.resting.take(p); ok && isPartial == (o.demand != nil) {
+		if o, ok := r.Plans.resting.take(p); ok && isPartial == (o.demand != nil) {
 			o.txn.Rebind(t)
 			return o, nil
 		}
@@ -78,7 +78,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 
 // Env returns the surroundings of operators that run in t.
 func (r *Runner) Env(t *executor.Bound) *executor.Env {
-	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.foreign.Watch, Triggers: r.triggers}
+	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.Tx.foreign.Watch, Triggers: r.Tx.triggers}
 	env.Tables, env.ForcesBuckets = r.Engine, r.Vars.Values().ForcesBuckets
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := r.Engine; r.Vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
@@ -89,13 +89,13 @@ func (r *Runner) Env(t *executor.Bound) *executor.Env {
 
 // mayKeep reports whether the operators have met little text in a run: they hold some of it until the next. A
 // function may pass a long variable in a loop, so its operators are kept until the client's statement ends.
-func (r *Runner) mayKeep(q *op.Context) bool {
+func (ps *Plans) mayKeep(q *op.Context) bool {
 	n := q.Text.Used()
 	for i := range q.Params {
 		n += int64(len(q.Params[i].S))
 	}
-	if n > idleText && q.Text.Used() <= idleText && r.tx.frame.outer != nil {
-		r.restsLongParams = true
+	if n > idleText && q.Text.Used() <= idleText && ps.runner.Tx.frame.outer != nil {
+		ps.restsLongParams = true
 		return true
 	}
 	return n <= idleText
@@ -104,18 +104,18 @@ func (r *Runner) mayKeep(q *op.Context) bool {
 // Finish closes an execution that has succeeded, and keeps its operators if they are of use.
 func (r *Runner) Finish(e *Execution) {
 	// Operators that fetch on demand are tied to this execution.
-	o, isUseful := e.operators, e.statement != nil && e.statement.LastPlan == e.Plan && e.onDemand == nil && r.mayKeep(e.Context)
+	o, isUseful := e.operators, e.statement != nil && e.statement.LastPlan == e.Plan && e.onDemand == nil && r.Plans.mayKeep(e.Context)
 	e.Close()
 	if isUseful {
 		// A client names a statement in order to run it again, so its first run counts like a second.
 		e.Plan.ran = e.Plan.ran || e.statement.Kind == quota.Prepared
-		r.reuse(e.Plan, o)
+		r.Plans.reuse(e.Plan, o)
 	}
 }
 
 // reuse keeps the operators of a closed execution for the next run of its
 // plan. The first run keeps none, since most plans have no other.
-func (r *Runner) reuse(p *Plan, o operators) {
+func (ps *Plans) reuse(p *Plan, o operators) {
 	switch {
 	case !p.ran:
 		p.ran = true
@@ -127,5 +127,5 @@ func (r *Runner) reuse(p *Plan, o operators) {
 	if o.scalars == nil {
 		o.scalars = new(compute.ScalarCache)
 	}
-	r.rest(p.Prepared, o)
+	ps.rest(p.Prepared, o)
 }

@@ -17,10 +17,11 @@ import (
 func TestLongParametersAreNotKept(t *testing.T) {
 	for size, kept := range map[int]int{100: 1, 1 << 20: 0} {
 		r, of := &Runner{Engine: &Engine{PlanMemory: op.NewAccount(nil, 1<<20)}}, &Plan{Prepared: &planner.Prepared{}, ran: true}
+		r.linkParts()
 		q := op.NewContext(t.Context(), op.Options{Params: []vector.Datum{vector.StringDatum(strings.Repeat("x", size))}})
 		o := operators{root: values.New(nil, nil), txn: executor.Over(nil)}
 		r.Finish(&Execution{operators: o, Plan: of, statement: &Statement{LastPlan: of}, Context: q})
-		require.Len(t, r.resting, kept, "%d bytes", size)
+		require.Len(t, r.Plans.resting, kept, "%d bytes", size)
 	}
 }
 
@@ -29,17 +30,19 @@ func TestOperatorsShareABudget(t *testing.T) {
 	const fitting = 10
 	e, p := &Engine{PlanMemory: op.NewAccount(nil, 2*fitting*restingBytes(nil))}, &planner.Prepared{}
 	busy, idle := &Runner{Engine: e}, make([]Runner, 100)
-	busy.rest(p, operators{root: values.New(nil, nil)})
+	busy.linkParts()
+	busy.Plans.rest(p, operators{root: values.New(nil, nil)})
 	for i := range idle {
-		o, ok := busy.resting.take(p)
+		idle[i].linkParts()
+		o, ok := busy.Plans.resting.take(p)
 		require.True(t, ok)
-		busy.rest(p, o)
+		busy.Plans.rest(p, o)
 		idle[i].Engine = e
-		idle[i].rest(p, operators{root: values.New(nil, nil)})
+		idle[i].Plans.rest(p, operators{root: values.New(nil, nil)})
 	}
 	kept := 0
 	for i := range idle {
-		if _, ok := idle[i].resting.take(p); ok {
+		if _, ok := idle[i].Plans.resting.take(p); ok {
 			kept++
 		}
 	}

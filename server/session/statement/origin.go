@@ -4,16 +4,25 @@ import (
 	"context"
 	"math"
 	"net/netip"
-	"time"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
 // This file is a session's side of a statement that a worker runs for it; see worker.go.
+
+// Forwarder is the part of a Runner that chooses the statements to forward. It owns the session's side of what
+// travels with them.
+type Forwarder struct {
+	runner *Runner
+	// identity is the result of WorkerIdentity for the settings identityOf.
+	identity   []byte
+	identityOf *settings.Values
+}
 
 // maxForwardedScript bounds a query string with several statements. All of it travels with each, for current_query.
 const maxForwardedScript = 8 << 10
@@ -28,116 +37,111 @@ type Forwardable struct {
 // Definitions returns the revision of the catalog that the plan was made for.
 func (p *Plan) Definitions() int64 { return p.definitions }
 
-// PlanToForward plans the running statement. It returns false if no worker can run that, or none would save round trips.
-func (r *Runner) PlanToForward(st *Statement, params []vector.Datum) (f Forwardable, ok bool) {
+// Plan plans the running statement. It returns false if no worker can run that, or none would save round trips.
+func (fw *Forwarder) Plan(st *Statement, params []vector.Datum) (f Forwardable, ok bool) {
+	r := fw.runner
 	values := r.Vars.Values()
 	switch {
 	case !r.Engine.DB.MayForward() || !values.Forwards || !values.Pushdown || !values.Shortcuts:
 		return f, false
-	case r.temporary.made || r.random.IsRepeatable() || !st.IsWholeText && (st.End == 0 && !st.IsSQL || len(r.Backend.State().Query) > maxForwardedScript):
+		// A worker has neither the temporary tables of the session nor its seed.
+	case r.Temporary.made || r.random.IsRepeatable() || !st.IsWholeText && (st.End == 0 && !st.IsSQL || len(r.Backend.State().Query) > maxForwardedScript):
 		return f, false
-	case r.tx.alone && (r.tx.txn != nil || r.Advisory.HoldsAny()) || !r.tx.alone && !r.mayLend():
+	case r.Tx.alone && (r.Tx.txn != nil || r.Advisory.HoldsAny()) || !r.Tx.alone && !fw.mayLend():
 		return f, false
 	}
-	p, err := r.planStatement(st) // running it here reports any error
+	p, err := r.Plans.planStatement(st) // running it here reports any error
 	if err != nil || p == nil || p.DDL || p.Calls || p.AsOf != nil {
 		return f, false
 	}
 	// The worker reads the literals now, and they must mean what they did when the statement was prepared.
-	if !st.at.IsZero() && (st.at.Before(r.tx.start) && !p.isTimeless || !readsAlike(st.literals, r.ValuesNow())) {
+	if !st.at.IsZero() && (st.at.Before(r.Tx.start) && !p.isTimeless || !readsAlike(st.literals, r.ValuesNow())) {
 		return f, false
 	}
 	f.Plan, ok = p, len(p.Access) > 0 || p.Routines || p.Procedure != nil
 	if x := p.footprint(); x != nil {
 		f.Group = r.Engine.DB.GroupOf(x.FootprintOf(params))
 		// A plain INSERT needs no other request than its commit.
-		ok = !r.tx.alone || x.Footprint.Reads || x.CallsNextval || x.Referring != nil
+		ok = !r.Tx.alone || x.Footprint.Reads || x.CallsNextval || x.Referring != nil
 	}
 	return f, ok || values.ForwardsAlways
 }
 
 // mayLend reports whether the open transaction has no state that a worker would lack.
-func (r *Runner) mayLend() bool {
-	tx := &r.tx
+func (fw *Forwarder) mayLend() bool {
+	r := fw.runner
+	tx := &r.Tx.txState
 	switch {
-	case r.KeepsSnapshot() || tx.catalog != nil && !tx.catalog.Idle() || len(tx.drops) > 0 || tx.samples != nil || tx.behind:
+	case r.Tx.KeepsSnapshot() || tx.catalog != nil && !tx.catalog.Idle() || len(tx.drops) > 0 || tx.samples != nil || tx.behind:
 		return false
-	case r.foreign.HasModes() || r.triggers.HasModes():
+	case r.Tx.foreign.HasModes() || r.Tx.triggers.HasModes():
 		return false
 	}
-	return r.Txn().MayLend()
+	return r.Tx.Txn().MayLend()
 }
 
-// NewJob returns the job for a plan from PlanToForward, without its group and its data. If the statement belongs
+// NewJob returns the job for a plan from Plan, without its group and its data. If the statement belongs
 // to an open transaction, ReadEffects must follow its success.
-func (r *Runner) NewJob(ctx context.Context, p *Plan) (job txn.Job, err error) {
+func (fw *Forwarder) NewJob(ctx context.Context, p *Plan) (job txn.Job, err error) {
+	r := fw.runner
 	mayWrite := p.Writes || p.Routines || p.Procedure != nil
 	// A snapshot has to list the transaction before it takes a serial ID, even if the worker leaves that ID to this node.
-	if r.noteWriter(mayWrite); r.tx.alone {
+	if r.Tx.noteWriter(mayWrite); r.Tx.alone {
 		return txn.Job{MayWrite: mayWrite}, nil
 	}
 	err = r.lockTargets(ctx, p) // the worker would not wait for these
-	return txn.Job{Txn: r.Txn(), MayWrite: mayWrite || p.Locks != "" || p.Effect == expr.Acts}, err
+	return txn.Job{Txn: r.Tx.Txn(), MayWrite: mayWrite || p.Locks != "" || p.Effect == expr.Acts}, err
 }
 
-// WriteOrigin appends what a worker must know of this session besides its Identity.
-func (r *Runner) WriteOrigin(w *wire.Writer) {
+// WorkerIdentity returns the argument of NewWorker for this session.
+func (fw *Forwarder) WorkerIdentity() []byte {
+	r := fw.runner
+	if values := r.Vars.Values(); values != fw.identityOf {
+		var w wire.Writer
+		w.String(r.database)
+		w.Uint(uint64(r.databaseID))
+		for _, name := range []string{r.Identity.user, values.SessionUser, values.Role} {
+			w.String(name)
+			w.Uint(uint64(r.Identity.assumed[name])) // a later role of that name is another
+		}
+		r.Vars.Export(&w)
+		fw.identity, fw.identityOf = w.B, values
+	}
+	return fw.identity
+}
+
+// WriteOrigin appends what a worker must know of this session besides its WorkerIdentity.
+func (fw *Forwarder) WriteOrigin(w *wire.Writer) {
+	r := fw.runner
 	w.Uint(uint64(r.pid))
 	w.Int(r.Engine.Clock().UnixNano())
-	w.Int(r.tx.start.UnixNano())
+	w.Int(r.Tx.start.UnixNano())
 	for _, end := range [...]netip.AddrPort{r.Backend.Client, r.server} {
 		var buffer [32]byte
 		encoded, _ := end.AppendBinary(buffer[:0]) // it never fails
 		w.Bytes(encoded)
 	}
 	r.Sequences.Export(w)
-	if r.tx.alone {
+	// The worker begins and commits an autocommit transaction itself, so the rest concerns only a lent one.
+	if r.Tx.alone {
 		return
 	}
-	w.Uint(uint64(r.tx.status))
-	w.String(r.tx.isolation)
-	for _, flag := range [...]bool{r.tx.readOnly, r.tx.deferrable, r.several} {
+	w.Uint(uint64(r.Tx.status))
+	w.String(r.Tx.isolation)
+	for _, flag := range [...]bool{r.Tx.readOnly, r.Tx.deferrable, r.several} {
 		w.Bool(flag)
 	}
-	w.Len(r.tx.statements - 1) // the worker counts the running one again
-	w.Len(r.tx.ran)
-	w.Uint(r.AssignedTransactionID())
+	w.Len(r.Tx.statements - 1) // the worker counts the running one again
+	w.Len(r.Tx.ran)
+	w.Uint(r.Tx.AssignedTransactionID())
 	r.Vars.ExportLocal(w)
 }
 
-// readOrigin begins a worker's transaction from the result of WriteOrigin.
-func (r *Runner) readOrigin(in *wire.Reader, isLent bool) {
-	// The statement's clock continues from the origin's, so that a client never sees it run backwards.
-	r.pid, r.clockOffset = uint32(in.Uint()), time.Unix(0, in.Int()).Sub(r.Engine.Clock())
-	r.BeginImplicit()
-	r.tx.start, r.several = time.Unix(0, in.Int()), false
-	for _, end := range [...]*netip.AddrPort{&r.Backend.Client, &r.server} {
-		if end.UnmarshalBinary(in.Bytes()) != nil {
-			in.Fail("invalid address")
-		}
-	}
-	if r.Sequences.Import(in); !isLent {
-		return
-	}
-	r.tx.status, r.tx.isolation = max(Implicit, Status(in.UintMax(uint64(Block)))), in.String()
-	r.tx.readOnly, r.tx.deferrable, r.several = in.Bool(), in.Bool(), in.Bool()
-	r.tx.statements, r.tx.ran = int(in.UintMax(math.MaxInt32)), int(in.UintMax(math.MaxInt32))
-	r.tx.lentXID = in.Uint()
-	r.Vars.ImportLocal(in)
-}
-
-// WriteEffects appends what a worker's statement has left in a lent transaction, besides rows and locks.
-func (r *Runner) WriteEffects(w *wire.Writer) {
-	w.Len(r.tx.ran)
-	w.Bool(r.tx.wrote)
-	w.Bool(r.tx.usesSequence)
-	r.Notifications.Export(w)
-}
-
 // ReadEffects applies the result of WriteEffects to the origin.
-func (r *Runner) ReadEffects(in *wire.Reader) error {
-	r.tx.ran = int(in.UintMax(math.MaxInt32))
-	r.tx.wrote, r.tx.usesSequence = in.Bool() || r.tx.wrote, in.Bool() || r.tx.usesSequence
-	r.forgetIdleWriter()
+func (fw *Forwarder) ReadEffects(in *wire.Reader) error {
+	r := fw.runner
+	r.Tx.ran = int(in.UintMax(math.MaxInt32))
+	r.Tx.wrote, r.Tx.usesSequence = in.Bool() || r.Tx.wrote, in.Bool() || r.Tx.usesSequence
+	r.Tx.forgetIdleWriter()
 	return r.Notifications.Import(in)
 }

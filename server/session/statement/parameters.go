@@ -24,9 +24,9 @@ func (st *Statement) Subject() *Statement {
 
 // ResolveParameters completes st.ParamTypes by planning the subject of st. A statement that is not
 // planned has exactly the parameters that the client has declared, as in PostgreSQL.
-func (r *Runner) ResolveParameters(st *Statement) error {
+func (ps *Plans) ResolveParameters(st *Statement) error {
 	subject := st.Subject()
-	if _, err := r.Plan(subject); err != nil {
+	if _, err := ps.Plan(subject); err != nil {
 		return err
 	}
 	st.ParamTypes = subject.ParamTypes

@@ -36,12 +36,12 @@ func storedAmong(view *catalog.View, a *privilege.Access, storages []schema.Tabl
 // the snapshot. The plan scans the present partitions, so it would miss rows or find foreign ones.
 // No scan can notice that, because none reads the parent, and pruning may leave no scan at all.
 func (r *Runner) checkPartitions(p *Plan) error {
-	snapshot := r.tx.txn.ReadTS()
+	snapshot := r.Tx.txn.ReadTS()
 	for _, a := range p.Access {
 		if a.Need == schema.Insert {
 			continue // new rows belong in the present partitions
 		}
-		view := r.View()
+		view := r.Tx.View()
 		parent := view.TableByID(schema.TableID(a.Relation))
 		if parent == nil || parent.Partitioning == nil {
 			continue
@@ -49,7 +49,7 @@ func (r *Runner) checkPartitions(p *Plan) error {
 		for _, t := range view.WithPartitions(parent) {
 			switch {
 			case t.Partitioning == nil || snapshot >= t.Since:
-			case !r.tx.asOf.IsZero():
+			case !r.Tx.asOf.IsZero():
 				return &read.PastError{Table: t, Newer: true}
 			default:
 				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").
@@ -64,16 +64,16 @@ func (r *Runner) checkPartitions(p *Plan) error {
 // ends, as in PostgreSQL. Its commit validates only the partitions that it has read, and would miss
 // the rows of a later one. The catalog may have changed if hasLocked is true.
 func (r *Runner) holdPartitions(ctx context.Context, p *Plan) (hasLocked bool, err error) {
-	if r.tx.isolationName(r) != "serializable" || p.DDL {
+	if r.Tx.isolationName() != "serializable" || p.DDL {
 		return false, nil
 	}
 	for _, a := range p.Access {
-		for _, t := range tablesOf(r.View(), a) {
+		for _, t := range tablesOf(r.Tx.View(), a) {
 			if t.Partitioning == nil {
 				continue
 			}
 			hasLocked = true
-			err := r.Txn().LockTable(ctx, t.Storage(), tablelock.AccessShare, true)
+			err := r.Tx.Txn().LockTable(ctx, t.Storage(), tablelock.AccessShare, true)
 			if err != nil && !errors.Is(err, txn.ErrTableGone) {
 				return false, r.Translate(err)
 			}
@@ -85,5 +85,5 @@ func (r *Runner) holdPartitions(ctx context.Context, p *Plan) (hasLocked bool, e
 	if err := r.Engine.DB.Sync(ctx); err != nil {
 		return false, r.Translate(err)
 	}
-	return true, r.RefreshCatalog(ctx)
+	return true, r.Tx.RefreshCatalog(ctx)
 }

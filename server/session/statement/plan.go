@@ -28,6 +28,21 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
+// Plans is the part of a Runner that finds or makes the plan of a statement. It owns what the session keeps to spare
+// the planner and the executor: plans, templates, texts and closed operators.
+type Plans struct {
+	runner *Runner
+	// fingerprint stands for the session's settings in the keys of shared plans.
+	fingerprint settingsFingerprint
+	cache       quota.Cache
+	templates   planTemplates
+	repeated    repeatedTexts
+	resting     restingOperators // closed, to be opened again
+	// restsLongParams says that some of those refer to long values; see mayKeep.
+	restsLongParams bool
+	internal        map[string]*Statement // the server's own statements, by text and parameter types
+}
+
 // Statement is one parsed statement, prepared by name or part of a query string.
 type Statement struct {
 	Text string   // the whole query string: positions of errors speak of it
@@ -120,37 +135,38 @@ func (p *Plan) Columns() []pgwire.Column {
 
 // planStatement plans st unless the plan it has still holds. Statements that are not
 // planned get none.
-func (r *Runner) planStatement(st *Statement) (*Plan, error) {
+func (ps *Plans) planStatement(st *Statement) (*Plan, error) {
 	if st.call != nil {
-		return r.planCall(st.call)
+		return ps.planCall(st.call)
 	}
 	if !IsPlanned(st.AST) {
 		return nil, nil
 	}
-	if err := r.needTemporary(st.AST); err != nil {
+	if err := ps.runner.Temporary.makeFor(st.AST); err != nil {
 		return nil, err
 	}
-	p, err := r.planOver(st, r.View())
+	p, err := ps.planOver(st, ps.runner.Tx.View())
 	if err != nil {
 		return nil, err
 	}
-	return r.planOverFormers(st, p)
+	return ps.planOverFormers(st, p)
 }
 
 // planOver is planStatement over a view, for a statement that IsPlanned.
-func (r *Runner) planOver(st *Statement, view *catalog.View) (*Plan, error) {
-	key, definitions := r.planKeyOf(view), view.DefinitionsRev()
+func (ps *Plans) planOver(st *Statement, view *catalog.View) (*Plan, error) {
+	r := ps.runner
+	key, definitions := ps.planKeyOf(view), view.DefinitionsRev()
 	isFirst := st.LastPlan == nil
-	if !isFirst && r.isCurrent(st.LastPlan, key, definitions) {
+	if !isFirst && ps.isCurrent(st.LastPlan, key, definitions) {
 		return st.LastPlan, nil
 	}
-	if p := st.repeated.planFor(st.ParamTypes); isFirst && p != nil && r.isCurrent(p, key, definitions) {
+	if p := st.repeated.planFor(st.ParamTypes); isFirst && p != nil && ps.isCurrent(p, key, definitions) {
 		r.Recorder.CountReusedPlan()
 		st.LastPlan, st.ParamTypes, st.literals = p, p.Params, r.ValuesNow()
 		return p, nil
 	}
 	p := &Plan{key: key, definitions: definitions}
-	if err := r.findOrMakePlan(st, view, p); err != nil {
+	if err := ps.findOrMakePlan(st, view, p); err != nil {
 		return nil, err
 	}
 	prepared := p.Prepared
@@ -160,6 +176,7 @@ func (r *Runner) planOver(st *Statement, view *catalog.View) (*Plan, error) {
 	if _, ok := st.AST.(*ast.Declare); ok && prepared.Calls {
 		return nil, sqlerr.NotSupported("a function that changes tables in DECLARE CURSOR")
 	}
+	// The client has the description of a prepared statement, and would misread other columns.
 	if told := st.LastPlan != nil && !st.at.IsZero() && prepared.Copy == nil; told && !slices.EqualFunc(prepared.Fields, st.LastPlan.Fields, sameField) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
@@ -172,23 +189,24 @@ func (r *Runner) planOver(st *Statement, view *catalog.View) (*Plan, error) {
 }
 
 // findOrMakePlan completes p, which has only its key, with a plan that another session has made or else with a new one.
-func (r *Runner) findOrMakePlan(st *Statement, view *catalog.View, p *Plan) error {
+func (ps *Plans) findOrMakePlan(st *Statement, view *catalog.View, p *Plan) error {
+	r := ps.runner
 	now := r.ValuesNow()
-	o := r.PlanOptions(view, st.ParamTypes, st.reading(now))
+	o := ps.Options(view, st.ParamTypes, st.reading(now))
 	if st.inner {
 		o.User, o.SessionUser, o.SearchPath = "", "", []string{"pg_catalog"}
 	}
 	if !isQueryOrWrite(st.AST) {
-		return r.makePlan(st, o, p)
+		return ps.makePlan(st, o, p)
 	}
-	cluster := r.clusterBasis()
+	cluster := ps.clusterBasis()
 	cluster.level = o.Level // the view may have changed since the options were made
-	key, isShareable := r.sharedKeyOf(st, p.key)
+	key, isShareable := ps.sharedKeyOf(st, p.key)
 	isShareable = isShareable && readsAlike(o.Values, now)
 	shared, descriptors := &r.Engine.sharedPlans, p.key.catalog.OfDescriptors()
 	if isShareable {
 		for _, other := range shared.variants(descriptors, key) {
-			if other.suits(st) && other.basis.holds(cluster, r.Estimates()) {
+			if other.suits(st) && other.basis.holds(cluster, ps.Estimates()) {
 				r.Recorder.CountReusedPlan()
 				p.Prepared, p.origin = other.Prepared, other.origin
 				return nil
@@ -201,13 +219,14 @@ func (r *Runner) findOrMakePlan(st *Statement, view *catalog.View, p *Plan) erro
 		timeless := o
 		timeless.Values = new(*o.Values)
 		timeless.Values.Now = time.Time{}
-		p.isTimeless = r.makePlan(st, timeless, p) == nil
+		p.isTimeless = ps.makePlan(st, timeless, p) == nil
 	}
 	if !p.isTimeless {
-		if err := r.makePlan(st, o, p); err != nil {
+		if err := ps.makePlan(st, o, p); err != nil {
 			return err
 		}
 	}
+	// Such a plan depends on more than a basis records, so any change of metadata outdates it.
 	if p.DDL || p.Calls || p.AsOf != nil {
 		p.basis, p.isTimeless = nil, false
 	}
@@ -218,7 +237,7 @@ func (r *Runner) findOrMakePlan(st *Statement, view *catalog.View, p *Plan) erro
 }
 
 // makePlan runs the planner, and puts the result into p.
-func (r *Runner) makePlan(st *Statement, o planner.Options, p *Plan) (err error) {
+func (ps *Plans) makePlan(st *Statement, o planner.Options, p *Plan) (err error) {
 	stmt := st.AST
 	if d, ok := stmt.(*ast.Declare); ok {
 		stmt = d.Query
@@ -228,7 +247,7 @@ func (r *Runner) makePlan(st *Statement, o planner.Options, p *Plan) (err error)
 		defer o.Variables.Done()
 	}
 	p.given, p.binding = o.Params, o.Variables
-	p.Prepared, p.bytes, err = r.templates.plan(r, st, stmt, p.key, o)
+	p.Prepared, p.bytes, err = ps.templates.plan(ps.runner, st, stmt, p.key, o)
 	return err
 }
 
@@ -255,17 +274,18 @@ func (st *Statement) reading(now *value.Settings) *value.Settings {
 	return &v
 }
 
-// PlanOptions returns the options for planning over view, with the given types of parameters.
-func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options {
+// Options returns the options for planning over view, with the given types of parameters.
+func (ps *Plans) Options(view *catalog.View, given []types.Type, values *value.Settings) planner.Options {
+	r := ps.runner
 	nodes := r.Engine.Cluster.View()
 	return planner.Options{
-		Catalog: tables{r.Engine, view, r.snapshot()}, SearchPath: r.SearchPath(), Database: r.database,
-		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.statisticsOf, View: view,
-		User: r.UserName(), SessionUser: r.Vars.Values().SessionUser, Accounts: accounts{r},
-		Temporary:     r.TemporaryOptions(),
+		Catalog: tables{r.Engine, view, ps.indexesAt()}, SearchPath: r.Identity.SearchPath(), Database: r.database,
+		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.Tx.statisticsOf, View: view,
+		User: r.Identity.UserName(), SessionUser: r.Vars.Values().SessionUser, Accounts: accounts{r},
+		Temporary:     r.Temporary.Options(),
 		ForcesBuckets: r.Vars.Values().ForcesBuckets,
 		Check:         r.CheckCanceled,
-		Setting:       r.Setting,
+		Setting:       r.Identity.Setting,
 		HasShards:     r.Engine.hasShards,
 		Evaluate:      r.Engine.evaluateConstant,
 		EvaluateNow:   func(x expr.Expr) (vector.Datum, error) { return r.evaluateStable(x) },
@@ -273,12 +293,12 @@ func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *val
 	}
 }
 
-// snapshot returns the timestamp that indexes must not be newer than, 0 for any.
-func (r *Runner) snapshot() schema.Timestamp {
-	if !r.tx.behind {
+// indexesAt returns the timestamp that indexes must not be newer than, 0 for any.
+func (ps *Plans) indexesAt() schema.Timestamp {
+	if !ps.runner.Tx.behind {
 		return 0
 	}
-	return r.tx.txn.Snapshot()
+	return ps.runner.Tx.txn.Snapshot()
 }
 
 // tables is what the planner sees of the catalog.
@@ -313,7 +333,7 @@ func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool
 
 // TableNamed returns the table that a statement can name so, or nil. A virtual table is one of the system's.
 func (r *Runner) TableNamed(namespace, name string) (t *schema.Table, virtual bool) {
-	return tables{engine: r.Engine, view: r.View()}.Table(namespace, name)
+	return tables{engine: r.Engine, view: r.Tx.View()}.Table(namespace, name)
 }
 
 // IsPlanned reports whether a statement goes to the planner.
@@ -375,9 +395,9 @@ func (p *Plan) ResultFields() []types.Field {
 }
 
 // planCall plans a call over the catalog as it is now.
-func (r *Runner) planCall(c *ddl.Call) (*Plan, error) {
-	view := r.View()
-	prepared, err := planner.PlanCall(c, r.PlanOptions(view, nil, r.ValuesNow()))
+func (ps *Plans) planCall(c *ddl.Call) (*Plan, error) {
+	view := ps.runner.Tx.View()
+	prepared, err := planner.PlanCall(c, ps.Options(view, nil, ps.runner.ValuesNow()))
 	if err != nil {
 		return nil, err
 	}
@@ -386,18 +406,19 @@ func (r *Runner) planCall(c *ddl.Call) (*Plan, error) {
 
 // PlanCopyFrom returns the plan of a COPY FROM, which cannot restart once the client has sent its rows.
 // It therefore waits for those who change the table, and keeps others from changing it.
-func (r *Runner) PlanCopyFrom(ctx context.Context, st *Statement) (*Plan, error) {
-	r.tx.ran++
-	p, err := r.ready(ctx, st)
+func (ps *Plans) PlanCopyFrom(ctx context.Context, st *Statement) (*Plan, error) {
+	r := ps.runner
+	r.Tx.ran++
+	p, err := ps.ready(ctx, st)
 	if err != nil {
 		return nil, err
 	}
 	for {
-		err := r.Txn().LockTable(ctx, p.Copy.Table.Storage(), tablelock.RowExclusive, true)
+		err := r.Tx.Txn().LockTable(ctx, p.Copy.Table.Storage(), tablelock.RowExclusive, true)
 		if err != nil && !errors.Is(err, txn.ErrTableGone) {
 			return nil, r.Translate(err)
 		}
-		now, err := r.ready(ctx, st)
+		now, err := ps.ready(ctx, st)
 		if err != nil || now.definitions == p.definitions {
 			return now, err
 		}

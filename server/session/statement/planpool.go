@@ -71,8 +71,9 @@ type PlanSharing struct {
 	database, fingerprint string
 }
 
-// SharePlans connects the session to a pool.
-func (r *Runner) SharePlans(pool *PlanPool) PlanSharing {
+// Share connects the session to a pool.
+func (ps *Plans) Share(pool *PlanPool) PlanSharing {
+	r := ps.runner
 	return PlanSharing{r, pool, r.Vars.Values(), r.database, r.Vars.Fingerprint()}
 }
 
@@ -86,7 +87,7 @@ func (sh *PlanSharing) Take(text string) *Statement {
 		p := st.LastPlan
 		p.key.settings, p.ran = sh.values, !p.Routines && onlyScans(p.Plan)
 		if st.pooled != nil {
-			sh.runner.reuse(p, *st.pooled)
+			sh.runner.Plans.reuse(p, *st.pooled)
 			st.pooled = nil
 		}
 	}
@@ -98,7 +99,7 @@ func (sh *PlanSharing) Take(text string) *Statement {
 func (sh *PlanSharing) Release(st *Statement) {
 	if p := st.LastPlan; sh.pool != nil && p != nil && p.key.settings == sh.values && !p.key.hasTemporary && p.size() <= idlePlan {
 		if !p.Routines && onlyScans(p.Plan) {
-			if o, ok := sh.runner.resting.take(p.Prepared); ok {
+			if o, ok := sh.runner.Plans.resting.take(p.Prepared); ok {
 				st.pooled = &o
 			}
 		}

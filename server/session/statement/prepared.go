@@ -93,7 +93,7 @@ func (ps *PreparedStatements) Remove(name string) {
 	if name == "" {
 		return
 	}
-	r.plans.Remove(st.Kind, st)
+	r.Plans.cache.Remove(st.Kind, st)
 	st.Kind = quota.NotCached // a portal may still plan it
 	address := reflect.ValueOf(st.Text).Pointer()
 	text := ps.texts[address]

@@ -54,7 +54,7 @@ func (r *Runner) isRepeatable(p *Plan) bool {
 
 // mayCheckAtCommit reports whether the running statement can leave the foreign keys of some tables to its commit.
 func (r *Runner) mayCheckAtCommit(tables []*schema.Table) bool {
-	return r.tx.again && !slices.ContainsFunc(tables, func(t *schema.Table) bool { return !r.foreign.AllowsCheckAtCommit(r.Engine.DB, t) })
+	return r.Tx.again && !slices.ContainsFunc(tables, func(t *schema.Table) bool { return !r.Tx.foreign.AllowsCheckAtCommit(r.Engine.DB, t) })
 }
 
 // needsSession reports whether running a plan takes more than opening its operators at a new snapshot.
@@ -78,10 +78,10 @@ func (r *Runner) prepareNextval(q *op.Context, t *txn.Txn, x *footprint.Plan) er
 
 // ConfirmFailure returns the error to report for an attempt that has failed with err.
 func (r *Runner) ConfirmFailure(ctx context.Context, err error) error {
-	if err == nil || r.tx.txn == nil || r.MustRestart() {
+	if err == nil || r.Tx.txn == nil || r.MustRestart() {
 		return err
 	}
-	return r.tx.txn.ConfirmFailure(ctx, err)
+	return r.Tx.txn.ConfirmFailure(ctx, err)
 }
 
 // MayCopyProvisionally reports whether a COPY FROM can do without SyncCatalog, judging by its last plan.
@@ -92,8 +92,8 @@ func (r *Runner) MayCopyProvisionally(st *Statement) bool {
 
 // BeginCopy begins a COPY FROM whose plan was made without SyncCatalog.
 func (r *Runner) BeginCopy(ctx context.Context, p *Plan) error {
-	r.tx.frame.delivery = WholeDelivery
-	holds, err := r.take(ctx, p)
+	r.Tx.frame.delivery = WholeDelivery
+	holds, err := r.Tx.take(ctx, p)
 	if err == nil && !holds {
 		err = txn.ErrTableGone
 	}
@@ -109,8 +109,8 @@ func (r *Runner) RepeatCopy(err error) bool {
 	r.Recorder.CountRetry()
 	r.Sequences.Rewind()
 	r.notices = r.notices[:0]
-	r.discardTransaction()
-	r.BeginImplicit()
-	r.tx.statements, r.tx.alone = 1, true
+	r.Tx.discard()
+	r.Tx.BeginImplicit()
+	r.Tx.statements, r.Tx.alone = 1, true
 	return true
 }

@@ -35,19 +35,19 @@ type repeatedText struct {
 }
 
 // RecallText returns a new statement for a text that NoteText has kept, or nil.
-func (r *Runner) RecallText(text string) *Statement {
-	if t := r.repeated.kept[text]; t != nil && r.Vars.Values().ReusePlans {
+func (ps *Plans) RecallText(text string) *Statement {
+	if t := ps.repeated.kept[text]; t != nil && ps.runner.Vars.Values().ReusePlans {
 		return new(t.parsed)
 	}
 	return nil
 }
 
 // NoteText is told of an unnamed statement that has just been parsed, and has neither parameter types nor a plan yet.
-func (r *Runner) NoteText(st *Statement) {
-	if !st.IsWholeText || !isQueryOrWrite(st.AST) || len(st.Text) > maxSharedText || !r.Vars.Values().ReusePlans {
+func (ps *Plans) NoteText(st *Statement) {
+	if !st.IsWholeText || !isQueryOrWrite(st.AST) || len(st.Text) > maxSharedText || !ps.runner.Vars.Values().ReusePlans {
 		return
 	}
-	texts, hash := &r.repeated, xxhash.Sum64String(st.Text)
+	texts, hash := &ps.repeated, xxhash.Sum64String(st.Text)
 	if _, ok := texts.seen[hash]; !ok {
 		if texts.seen == nil || len(texts.seen) == maxSeenTexts {
 			texts.seen = map[uint64]struct{}{}
@@ -61,32 +61,32 @@ func (r *Runner) NoteText(st *Statement) {
 		if len(texts.kept) < maxRepeatedTexts {
 			break
 		}
-		r.plans.Remove(quota.Repeated, random)
+		ps.cache.Remove(quota.Repeated, random)
 	}
 	t := &repeatedText{}
 	st.repeated, st.IsLasting = t, true
 	st.TreeSize()
 	t.parsed = *st
-	t.keep(r, nil)
+	t.keep(ps.runner, nil)
 }
 
 // keep makes p, which may be nil, the plan of the text, and charges both. That may evict them at once.
 func (t *repeatedText) keep(r *Runner, p *Plan) {
 	text := t.parsed.Text
-	r.plans.Remove(quota.Repeated, r.repeated.kept[text])
+	r.Plans.cache.Remove(quota.Repeated, r.Plans.repeated.kept[text])
 	bytes := int64(len(text)) + t.parsed.treeBytes
 	if t.plan = p; p != nil {
 		bytes, p.isCharged = bytes+p.size(), true
 	}
-	if r.repeated.kept == nil {
-		r.repeated.kept = map[string]*repeatedText{}
+	if r.Plans.repeated.kept == nil {
+		r.Plans.repeated.kept = map[string]*repeatedText{}
 	}
-	r.repeated.kept[text] = t
-	r.plans.Add(quota.Repeated, t, bytes, func() {
-		delete(r.repeated.kept, text)
+	r.Plans.repeated.kept[text] = t
+	r.Plans.cache.Add(quota.Repeated, t, bytes, func() {
+		delete(r.Plans.repeated.kept, text)
 		if t.plan = nil; p != nil {
 			p.isCharged = false
-			r.resting.forget(p.Prepared)
+			r.Plans.resting.forget(p.Prepared)
 		}
 	})
 }

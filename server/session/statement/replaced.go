@@ -23,10 +23,10 @@ type firstCatalog struct {
 // checkNotReplaced refuses a plan that reads a table whose rows others have replaced since the transaction's
 // first statement.
 func (r *Runner) checkNotReplaced(p *Plan) error {
-	if r.tx.txn.Snapshot() == 0 {
+	if r.Tx.txn.Snapshot() == 0 {
 		return nil
 	}
-	first, committed := &r.tx.first, cmp.Or(r.tx.frame.shown, r.Engine.Catalog.View().In(r.databaseID))
+	first, committed := &r.Tx.first, cmp.Or(r.Tx.frame.shown, r.Engine.Catalog.View().In(r.databaseID))
 	if first.view == nil {
 		first.view, first.read = committed, map[schema.TableID]bool{}
 	}
@@ -34,10 +34,10 @@ func (r *Runner) checkNotReplaced(p *Plan) error {
 		if a.Need&(schema.Select|schema.Update|schema.Delete) == 0 {
 			continue
 		}
-		for _, t := range tablesOf(r.View(), a) {
+		for _, t := range tablesOf(r.Tx.View(), a) {
 			// A table or storage that is not committed is the transaction's own. The scans refuse a later Since themselves.
 			now := committed.TableByID(t.ID)
-			if now != nil && now.Storage() == t.Storage() && (first.hasLostName(now) || now.Since <= r.tx.txn.Snapshot() && first.hasOtherRows(now)) {
+			if now != nil && now.Storage() == t.Storage() && (first.hasLostName(now) || now.Since <= r.Tx.txn.Snapshot() && first.hasOtherRows(now)) {
 				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").
 					WithDetail("The rows of relation \"%s\" have been replaced since the snapshot was taken.", t.Name)
 			}

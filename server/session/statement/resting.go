@@ -93,22 +93,22 @@ func (m restingOperators) forgetAll() {
 }
 
 // rest keeps the operators of a plan.
-func (r *Runner) rest(p *planner.Prepared, o operators) {
-	if r.resting[p].put(o) {
+func (ps *Plans) rest(p *planner.Prepared, o operators) {
+	if ps.resting[p].put(o) {
 		return
 	}
-	if r.resting == nil {
-		r.resting = restingOperators{}
+	if ps.resting == nil {
+		ps.resting = restingOperators{}
 	}
-	for old := range r.resting {
-		if len(r.resting) < idleMost {
+	for old := range ps.resting {
+		if len(ps.resting) < idleMost {
 			break
 		}
-		r.resting.forget(old)
+		ps.resting.forget(old)
 	}
 	s := &restingSlot{operators: o, bytes: restingBytes(p.Plan)}
-	r.resting[p] = s
-	r.Engine.resting.add(s, r.Engine.PlanMemory.Limit()/2)
+	ps.resting[p] = s
+	ps.runner.Engine.resting.add(s, ps.runner.Engine.PlanMemory.Limit()/2)
 }
 
 // restingBytes estimates the memory of a plan's closed operators, which op.Reusable bounds.

@@ -60,7 +60,7 @@ var undoSteps = []struct {
 	// At the other levels, only functions can notify or change settings, and undoCalls covers those.
 	{ClientLevel, (*Runner).undoNotifications},
 	{ClientLevel, (*Runner).undoSettings},
-	{ClientLevel | FunctionLevel | serverLevel, func(r *Runner, _ restartPoint) error { return r.tx.txn.Restart() }},
+	{ClientLevel | FunctionLevel | serverLevel, func(r *Runner, _ restartPoint) error { return r.Tx.txn.Restart() }},
 	{ClientLevel | FunctionLevel, func(r *Runner, _ restartPoint) error { return r.Advisory.Undo() }},
 	// At the other levels, Run discards all events. These are among those of the statement that caused them.
 	{serverLevel, (*Runner).undoEvents},
@@ -78,20 +78,20 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 	if at == ClientLevel && r.Routines.InCall() { // such as EXPLAIN ANALYZE in a function
 		at, result = FunctionLevel, nil
 	}
-	isAutocommit := at == ClientLevel && r.tx.alone
+	isAutocommit := at == ClientLevel && r.Tx.alone
 	if at == ClientLevel {
-		r.tx.again = isAutocommit
+		r.Tx.again = isAutocommit
 		r.Advisory.Begin()
 		defer r.Advisory.End()
 		defer r.Sequences.EndStatement()
 	}
 	if at == serverLevel {
 		// The statement shares the frame of its cause, but undoes only the functions that it calls itself.
-		defer func(outer *savepoint) { r.tx.frame.undo = outer }(r.tx.frame.undo)
+		defer func(outer *savepoint) { r.Tx.frame.undo = outer }(r.Tx.frame.undo)
 	}
 	point := r.beginAttempts(at, result)
 	for transactions := 0; ; {
-		r.tx.frame.beginAttempt(at)
+		r.Tx.frame.beginAttempt(at)
 		if at == ClientLevel || at == FunctionLevel {
 			if err := r.admit(ctx); err != nil {
 				return err
@@ -99,7 +99,7 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 		}
 		err := attempt()
 		if at == ClientLevel {
-			err = r.settleAttempt(r.ConfirmFailure(ctx, err), &point)
+			err = r.Confirmation.settleAttempt(r.ConfirmFailure(ctx, err), &point)
 		}
 		if r.wantsRestart(at, err) && r.takeBackOutput(at, point) {
 			if err = r.undoAttempt(ctx, at, point); err == nil {
@@ -120,19 +120,19 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 
 // beginAttempts precedes the first attempt of a statement in its transaction.
 func (r *Runner) beginAttempts(at Level, result interface{ Close() }) restartPoint {
-	point, f := restartPoint{result: result, consumed: r.Slots.Mark()}, &r.tx.frame
+	point, f := restartPoint{result: result, consumed: r.Slots.Mark()}, &r.Tx.frame
 	switch at {
 	case ClientLevel:
-		r.tx.ran++
+		r.Tx.ran++
 		point.replies, f.notified, f.unconfigured = r.replies.Mark(), r.Notifications.Mark(), nil
 	case FunctionLevel, StableLevel:
 		// The memory serves only once, because an earlier savepoint of the frame may still be needed.
 		if f.undo, f.undoMemory = f.undoMemory, nil; f.undo == nil {
 			f.undo = new(savepoint)
 		}
-		point.notices, *f.undo = len(r.notices), r.newSavepoint()
+		point.notices, *f.undo = len(r.notices), r.Tx.newSavepoint()
 	case serverLevel:
-		point.events = r.triggers.Mark()
+		point.events = r.Tx.triggers.Mark()
 	}
 	return point
 }
@@ -153,13 +153,13 @@ func (f *frame) beginAttempt(at Level) {
 // transaction plans without such indexes from now on.
 func (r *Runner) wantsRestart(at Level, err error) bool {
 	// The client's statement has no savepoint that would undo a function which has changed tables.
-	if at == ClientLevel && (r.tx.frame.hasCalled || r.isCommitted) {
+	if at == ClientLevel && (r.Tx.frame.hasCalled || r.isCommitted) {
 		return false
 	}
-	if errors.Is(err, txn.ErrIndexNewer) && !r.tx.behind && r.tx.txn != nil && (r.tx.txn.Snapshot() != 0 || at == serverLevel) {
+	if errors.Is(err, txn.ErrIndexNewer) && !r.Tx.behind && r.Tx.txn != nil && (r.Tx.txn.Snapshot() != 0 || at == serverLevel) {
 		// This holds even if the statement cannot be repeated. Its caller then does not restart for
 		// the same error, which it must not, because it may have ended already.
-		r.tx.behind = true
+		r.Tx.behind = true
 		return true
 	}
 	return r.MustRestart()
@@ -170,12 +170,12 @@ func (r *Runner) takeBackOutput(at Level, point restartPoint) bool {
 	if at == serverLevel {
 		return true // the caller is told to forget them
 	}
-	return !r.tx.frame.hasDelivered && (at != ClientLevel || !r.hasLostReplies && r.replies.Rewind(point.replies))
+	return !r.Tx.frame.hasDelivered && (at != ClientLevel || !r.Confirmation.hasLostReplies && r.replies.Rewind(point.replies))
 }
 
 // MarkDelivered notes that the running statement has passed on rows that cannot be taken back, so
 // that it is not repeated.
-func (r *Runner) MarkDelivered() { r.tx.frame.hasDelivered = true }
+func (r *Runner) MarkDelivered() { r.Tx.frame.hasDelivered = true }
 
 // undoAttempt takes back what an attempt has done, within its transaction.
 func (r *Runner) undoAttempt(ctx context.Context, at Level, point restartPoint) (err error) {
@@ -200,27 +200,27 @@ func (r *Runner) discardResult(point restartPoint) error {
 
 // undoCalls takes back what user-defined functions have done besides writing rows.
 func (r *Runner) undoCalls(restartPoint) error {
-	if p := r.tx.frame.undo; p != nil && r.undoSince(p) {
-		r.tx.txn.ForgetDescriptors()
+	if p := r.Tx.frame.undo; p != nil && r.Tx.undoSince(p) {
+		r.Tx.txn.ForgetDescriptors()
 	}
 	return nil
 }
 
 func (r *Runner) undoNotifications(restartPoint) error {
-	r.Notifications.RollbackTo(r.tx.frame.notified)
+	r.Notifications.RollbackTo(r.Tx.frame.notified)
 	return nil
 }
 
 // undoSettings takes back the calls of set_config.
 func (r *Runner) undoSettings(restartPoint) error {
-	if before := r.tx.frame.unconfigured; before != nil {
+	if before := r.Tx.frame.unconfigured; before != nil {
 		r.Vars.Restore(*before)
 	}
 	return nil
 }
 
 func (r *Runner) undoEvents(point restartPoint) error {
-	r.triggers.Undo(point.events)
+	r.Tx.triggers.Undo(point.events)
 	return nil
 }
 
@@ -231,9 +231,9 @@ func (r *Runner) replaceTransaction(ctx context.Context, point restartPoint, ear
 	if err := errors.Join(r.discardResult(point), r.Advisory.Undo()); err != nil {
 		return err
 	}
-	r.discardTransaction()
-	r.BeginImplicit()
-	r.tx.statements++
+	r.Tx.discard()
+	r.Tx.BeginImplicit()
+	r.Tx.statements++
 	if earlier == 0 {
 		return nil
 	}
@@ -246,7 +246,7 @@ func (r *Runner) replaceTransaction(ctx context.Context, point restartPoint, ear
 }
 
 // MustRestart reports whether the current statement met a concurrent write and has to restart.
-func (r *Runner) MustRestart() bool { return r.tx.txn != nil && r.tx.txn.Outdated() }
+func (r *Runner) MustRestart() bool { return r.Tx.txn != nil && r.Tx.txn.Outdated() }
 
 // retryable reports whether running the statement in a new transaction can help.
 func (r *Runner) retryable(err error) bool {
@@ -261,11 +261,11 @@ func (r *Runner) retryable(err error) bool {
 // saveForRestart records the state to which a restart of the statement returns. It must precede
 // any temporary change of the role, or the restart would make that change last.
 func (r *Runner) saveForRestart() {
-	if r.tx.frame.undo == nil {
-		r.tx.frame.undo = new(r.newSavepoint())
+	if r.Tx.frame.undo == nil {
+		r.Tx.frame.undo = new(r.Tx.newSavepoint())
 	}
-	if r.tx.frame.unconfigured == nil { // else a restart could return to the settings of a SET clause
-		r.tx.frame.unconfigured = new(r.Vars.Save())
+	if r.Tx.frame.unconfigured == nil { // else a restart could return to the settings of a SET clause
+		r.Tx.frame.unconfigured = new(r.Vars.Save())
 	}
 }
 
@@ -274,8 +274,8 @@ func (r *Runner) saveForRestart() {
 func (r *Runner) BesideRestarts(f func() error) error {
 	before := r.Notifications.Mark()
 	err := f()
-	if err == nil && r.tx.frame.notified == before {
-		r.tx.frame.notified = r.Notifications.Mark()
+	if err == nil && r.Tx.frame.notified == before {
+		r.Tx.frame.notified = r.Notifications.Mark()
 	}
 	return err
 }

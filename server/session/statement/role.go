@@ -2,7 +2,9 @@ package statement
 
 import (
 	"errors"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -14,6 +16,19 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
+
+// Identity is the part of a Runner that knows who the session is. It owns the session's roles and their rights, and
+// decides by them which settings may change and which schemas are searched.
+type Identity struct {
+	runner *Runner
+	user   string    // the role that logged in
+	rights Authority // as far as they still hold
+	// assumed are the roles that the session has been, by name: one of the same name
+	// that is made later is another. It grows with the roles that SET ROLE names.
+	assumed map[string]schema.ObjectID
+	// configuring guards Runner.Vars between the goroutines of a statement that calls set_config.
+	configuring sync.Mutex
+}
 
 // Authority is whose rights a session's statements have, in one catalog view.
 type Authority struct {
@@ -27,18 +42,19 @@ type Authority struct {
 
 // Authority returns whose rights the next statement has. It returns an error when
 // the role has been dropped meanwhile.
-func (r *Runner) Authority() (*Authority, error) {
-	view := r.View()
+func (who *Identity) Authority() (*Authority, error) {
+	r := who.runner
+	view := r.Tx.View()
 	key := r.lookupKeyOf(view)
-	if r.rights.key == key {
-		return &r.rights, nil
+	if who.rights.key == key {
+		return &who.rights, nil
 	}
 	if view.Database() == nil {
 		return nil, ErrNoDatabase(r.database)
 	}
 	a := Authority{View: view, key: key}
 	find := func(name string) (*schema.Object, error) {
-		if o := r.known(view, name); o != nil {
+		if o := who.known(view, name); o != nil {
 			return o, nil
 		}
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", name)
@@ -54,23 +70,23 @@ func (r *Runner) Authority() (*Authority, error) {
 		}
 	}
 	a.IsSuperuser = a.Current.Role.Superuser
-	r.rights = a
-	return &r.rights, nil
+	who.rights = a
+	return &who.rights, nil
 }
 
 // HidesCounts reports whether the current role must not learn how many rows the operators of a plan have handled.
-func (r *Runner) HidesCounts(p *planner.Prepared) bool {
+func (who *Identity) HidesCounts(p *planner.Prepared) bool {
 	if !p.HidesRows {
 		return false
 	}
-	a, err := r.Authority()
+	a, err := who.Authority()
 	// A session of a superuser can read all rows anyway, after RESET ROLE.
-	return err != nil || !a.IsSuperuser && (!a.session.Role.Superuser || !r.Vars.Values().CountHiddenRows)
+	return err != nil || !a.IsSuperuser && (!a.session.Role.Superuser || !who.runner.Vars.Values().CountHiddenRows)
 }
 
 // mayRead reports whether the current role may select columns of t, in all rows.
-func (r *Runner) mayRead(t *schema.Table, columns []schema.ColumnID) bool {
-	a, err := r.Authority()
+func (who *Identity) mayRead(t *schema.Table, columns []schema.ColumnID) bool {
+	a, err := who.Authority()
 	need := &privilege.Access{Relation: schema.ObjectID(t.ID), Need: schema.Select, Read: columns}
 	return err == nil && privilege.Check(a.View, a.Current.ID, []*privilege.Access{need}) == nil &&
 		!privilege.RowSecurityApplies(a.View, a.Current.ID, t)
@@ -78,51 +94,54 @@ func (r *Runner) mayRead(t *schema.Table, columns []schema.ColumnID) bool {
 
 // known returns the role of that name which the session has been, nil when it has been
 // dropped.
-func (r *Runner) known(view *catalog.View, name string) *schema.Object {
-	if o := view.Object(schema.RoleObject, "", name); o != nil && o.ID == r.assumed[name] {
+func (who *Identity) known(view *catalog.View, name string) *schema.Object {
+	if o := view.Object(schema.RoleObject, "", name); o != nil && o.ID == who.assumed[name] {
 		return o
 	}
 	return nil
 }
 
 // UserName is the name of the current role.
-func (r *Runner) UserName() string { return r.Vars.Values().CurrentUser() }
+func (who *Identity) UserName() string { return who.runner.Vars.Values().CurrentUser() }
 
 // assume checks SET ROLE and SET SESSION AUTHORIZATION, and stores the role's name.
-func (r *Runner) assume(scope settings.Scope, name, role string) error {
+func (who *Identity) assume(scope settings.Scope, name, role string) error {
+	r := who.runner
 	if r.Routines.KeepsRole() {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot set parameter \"%s\" within security-definer function", name)
 	}
-	view := r.View()
-	login := r.known(view, r.user)
+	view := r.Tx.View()
+	login := who.known(view, who.user)
 	o := view.Object(schema.RoleObject, "", role)
-	if role == r.user {
+	// A later role with the name of the login role is another one.
+	if role == who.user {
 		o = login
 	}
 	if o == nil && (name != "role" || role != "none") {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "role \"%s\" does not exist", role)
 	}
 	if name == "role" {
-		session := r.known(view, r.Vars.Values().SessionUser)
+		session := who.known(view, r.Vars.Values().SessionUser)
 		if o != nil && (session == nil || !privilege.Member(view, session.ID, o.ID)) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set role \"%s\"", role)
 		}
 		if o != nil {
-			r.assumed[role] = o.ID
+			who.assumed[role] = o.ID
 		}
 		return r.Vars.Set(scope, name, role)
 	}
-	if role != r.user && (login == nil || !login.Role.Superuser) {
+	if role != who.user && (login == nil || !login.Role.Superuser) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set session authorization \"%s\"", role)
 	}
-	r.assumed[role] = o.ID
+	who.assumed[role] = o.ID
+	// As in PostgreSQL, a new session user also ends SET ROLE.
 	return errors.Join(r.Vars.Set(scope, name, role), r.Vars.Set(scope, "role", "none"))
 }
 
 // Authorize checks that the current role may do what a plan does, and the owners of
 // its views what the views do.
-func (r *Runner) Authorize(plan *planner.Prepared) error {
-	a, err := r.Authority()
+func (who *Identity) Authorize(plan *planner.Prepared) error {
+	a, err := who.Authority()
 	if err != nil {
 		return err
 	}
@@ -132,15 +151,15 @@ func (r *Runner) Authorize(plan *planner.Prepared) error {
 // configuredPath returns the schemas in which unqualified names are looked for: those of
 // search_path, "$user" being the current role's, that the role may use. The caller must
 // not change the slice.
-func (r *Runner) configuredPath() []string {
-	a, err := r.Authority()
+func (who *Identity) configuredPath() []string {
+	a, err := who.Authority()
 	if err != nil {
 		return nil
 	}
 	if a.path != nil {
 		return a.path
 	}
-	path := r.Vars.Values().SearchPath(a.Current.Name)
+	path := who.runner.Vars.Values().SearchPath(a.Current.Name)
 	kept := make([]string, 0, len(path))
 	for _, name := range path {
 		if name == a.Current.Name && a.View.Object(schema.NamespaceObject, "", name) == nil && name != "public" {
@@ -155,6 +174,25 @@ func (r *Runner) configuredPath() []string {
 	}
 	a.path = kept
 	return kept
+}
+
+// SearchPath is the list of namespaces for unqualified names: the search path, with the
+// temporary namespace first unless it stands elsewhere. The caller must not change it.
+func (who *Identity) SearchPath() []string {
+	r := who.runner
+	path := who.configuredPath()
+	at := slices.Index(path, "pg_temp")
+	switch {
+	case at < 0 && !r.Temporary.made:
+		return path
+	case at < 0:
+		return append([]string{r.Temporary.namespace}, path...)
+	case !r.Temporary.made:
+		return slices.Delete(slices.Clone(path), at, at+1)
+	}
+	path = slices.Clone(path)
+	path[at] = r.Temporary.namespace
+	return path
 }
 
 // accounts serves the planner of CREATE and ALTER ROLE.
@@ -180,7 +218,7 @@ func (a accounts) Setting(st *ast.SetVar) (name, text string, err error) {
 	if def := a.runner.Engine.Settings.Lookup(name); def != nil {
 		name = def.Name
 	}
-	if err := a.runner.checkMaySet(name); err != nil {
+	if err := a.runner.Identity.checkMaySet(name); err != nil {
 		return name, "", err
 	}
 	switch {
@@ -189,7 +227,7 @@ func (a accounts) Setting(st *ast.SetVar) (name, text string, err error) {
 	case st.Default:
 		return name, "", a.runner.Vars.Reset(settings.DryRun, name)
 	}
-	if text, err = a.runner.SettingText(st); err != nil {
+	if text, err = a.runner.Identity.SettingText(st); err != nil {
 		return name, "", err
 	}
 	if err := a.runner.Vars.Set(settings.DryRun, name, text); err != nil {

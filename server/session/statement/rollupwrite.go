@@ -17,7 +17,7 @@ import (
 // This file runs INSERT, UPDATE and DELETE on continuous aggregates; see rollup.Writer.
 
 func (r *Runner) rollupWriter() rollup.Writer {
-	return rollup.Writer{Service: r.Engine.Rollups, Txn: r.Txn(), Catalog: r.View()}
+	return rollup.Writer{Service: r.Engine.Rollups, Txn: r.Tx.Txn(), Catalog: r.Tx.View()}
 }
 
 // lockRollups locks the continuous aggregates that a plan writes.
@@ -25,13 +25,13 @@ func (r *Runner) lockRollups(ctx context.Context, p *Plan) error {
 	if p.WrittenRollups == nil {
 		return nil
 	}
-	if err := r.Authorize(p.Prepared); err != nil { // the locks hold up retention
+	if err := r.Identity.Authorize(p.Prepared); err != nil { // the locks hold up retention
 		return err
 	}
 	if err := r.BeginLastingEffect(); err != nil { // the commit may change the catalog
 		return err
 	}
-	if err := r.OpenDrafts(ctx); err != nil {
+	if err := r.Tx.OpenDrafts(ctx); err != nil {
 		return err
 	}
 	w := r.rollupWriter()
@@ -88,35 +88,35 @@ func (x rollupTxn) admit(ctx context.Context, t *schema.Table, rows vector.Rows,
 		return b.Cols[t.Time]
 	}
 	r := x.r
-	if r.tx.claims == nil {
-		r.tx.claims = rollup.Claims{}
+	if r.Tx.claims == nil {
+		r.Tx.claims = rollup.Claims{}
 	}
 	r.saveForRestart()
 	return r.Nested(func() error {
-		return r.rollupWriter().Admit(ctx, t.RollupID(), rows, bucketsOf(old), bucketsOf(added), r.tx.claims)
+		return r.rollupWriter().Admit(ctx, t.RollupID(), rows, bucketsOf(old), bucketsOf(added), r.Tx.claims)
 	})
 }
 
 // confirmClaims precedes the commit of a transaction that has frozen buckets.
 func (r *Runner) confirmClaims(ctx context.Context) error {
-	if len(r.tx.claims) == 0 {
+	if len(r.Tx.claims) == 0 {
 		return nil
 	}
 	if err := r.host.FinishScans(ctx); err != nil {
 		return err
 	}
-	for _, id := range slices.Sorted(maps.Keys(r.tx.claims)) {
-		if err := r.RefreshCatalog(ctx); err != nil {
+	for _, id := range slices.Sorted(maps.Keys(r.Tx.claims)) {
+		if err := r.Tx.RefreshCatalog(ctx); err != nil {
 			return err
 		}
-		o := r.View().ObjectByID(id)
+		o := r.Tx.View().ObjectByID(id)
 		if o == nil {
 			continue // the transaction has dropped it
 		}
-		if err := r.renewDescriptor(ctx, r.View().RollupSource(o)); err != nil {
+		if err := r.renewDescriptor(ctx, r.Tx.View().RollupSource(o)); err != nil {
 			return err
 		}
-		if err := r.rollupWriter().Confirm(ctx, id, r.tx.claims); err != nil {
+		if err := r.rollupWriter().Confirm(ctx, id, r.Tx.claims); err != nil {
 			return err
 		}
 	}
@@ -126,20 +126,20 @@ func (r *Runner) confirmClaims(ctx context.Context) error {
 // renewDescriptor waits for the writers of a table, and stores its descriptor again. All nodes then read its frozen
 // buckets anew before they admit another row.
 func (r *Runner) renewDescriptor(ctx context.Context, t *schema.Table) error {
-	r.CatalogTx()
-	if err := r.Txn().ChangeTableYielding(ctx, t.Storage(), tablelock.Redefine); err != nil {
+	r.Tx.CatalogTx()
+	if err := r.Tx.Txn().ChangeTableYielding(ctx, t.Storage(), tablelock.Redefine); err != nil {
 		return err
 	}
 	if err := r.Engine.DB.Sync(ctx); err != nil {
 		return err
 	}
-	if err := r.RefreshCatalog(ctx); err != nil {
+	if err := r.Tx.RefreshCatalog(ctx); err != nil {
 		return err
 	}
-	view := r.View()
+	view := r.Tx.View()
 	if t = view.TableByID(t.ID); t == nil {
 		return txn.ErrTableGone
 	}
-	_, err := r.ApplyChange(ctx, &schema.Change{At: view.DefinitionsRev(), Tables: []*schema.Table{t.Clone()}})
+	_, err := r.Tx.ApplyChange(ctx, &schema.Change{At: view.DefinitionsRev(), Tables: []*schema.Table{t.Clone()}})
 	return err
 }

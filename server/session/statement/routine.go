@@ -24,8 +24,9 @@ import (
 
 // CallAsViewOwner calls a function for REFRESH MATERIALIZED VIEW. It runs it as the view's owner, who
 // could otherwise run any code as the role that refreshes the view.
-func (r *Runner) CallAsViewOwner(q *op.Context, site *system.RoutineSite, args []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
-	owner := r.View().Object(schema.RoleObject, "", q.Session.User)
+func (who *Identity) CallAsViewOwner(q *op.Context, site *system.RoutineSite, args []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
+	r := who.runner
+	owner := r.Tx.View().Object(schema.RoleObject, "", q.Session.User)
 	if owner == nil {
 		return vector.Datum{}, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", q.Session.User)
 	}
@@ -38,9 +39,9 @@ func (r *Runner) CallAsViewOwner(q *op.Context, site *system.RoutineSite, args [
 }
 
 // ActAsOwner makes the owner of t the current role until restore is called.
-func (r *Runner) ActAsOwner(t *schema.Table) (restore func(), err error) {
-	r.saveForRestart()
-	return r.Routines.ActAsOwner(t)
+func (who *Identity) ActAsOwner(t *schema.Table) (restore func(), err error) {
+	who.runner.saveForRestart()
+	return who.runner.Routines.ActAsOwner(t)
 }
 
 // routineSession is the session as its udf.Runtime sees it.
@@ -48,19 +49,19 @@ type routineSession struct{ runner *Runner }
 
 var _ udf.Session = routineSession{}
 
-func (rs routineSession) View() *catalog.View                { return rs.runner.View() }
+func (rs routineSession) View() *catalog.View                { return rs.runner.Tx.View() }
 func (rs routineSession) Values() *value.Settings            { return rs.runner.ValuesNow() }
-func (rs routineSession) Setting(name string) (string, bool) { return rs.runner.Setting(name) }
+func (rs routineSession) Setting(name string) (string, bool) { return rs.runner.Identity.Setting(name) }
 func (rs routineSession) ParseOptions() parse.Options        { return rs.runner.ParseOptions() }
 func (rs routineSession) Bodies() *plsyntax.Cache            { return &rs.runner.Engine.bodies }
 func (rs routineSession) Pace(ctx context.Context)           { rs.runner.Backend.Task.Pace(ctx) }
 
 func (rs routineSession) PlanOptions(values *value.Settings) planner.Options {
-	return rs.runner.PlanOptions(rs.runner.View(), nil, values)
+	return rs.runner.Plans.Options(rs.runner.Tx.View(), nil, values)
 }
 
 func (rs routineSession) SetLocal(name, text string) error {
-	return rs.runner.Set(settings.Local, name, text)
+	return rs.runner.Identity.Set(settings.Local, name, text)
 }
 
 // BecomeRole makes a role the current one without checking membership.
@@ -69,11 +70,11 @@ func (rs routineSession) BecomeRole(id schema.ObjectID) error {
 	if id == 0 {
 		id = schema.BootstrapRole
 	}
-	role := r.View().ObjectByID(id)
+	role := r.Tx.View().ObjectByID(id)
 	if role == nil {
 		return sqlerr.New(sqlerr.UndefinedObject, "role with OID %d does not exist", id)
 	}
-	r.assumed[role.Name] = role.ID
+	r.Identity.assumed[role.Name] = role.ID
 	return r.Vars.Set(settings.Local, "role", role.Name)
 }
 
@@ -86,7 +87,7 @@ func (rs routineSession) EnterCall(ctx context.Context) (leave func()) {
 }
 
 func (rs routineSession) NewBudget() (*op.Account, time.Time) {
-	return op.NewAccount(rs.runner.Engine.Memory, rs.runner.Vars.Values().MaxQueryMemory), rs.runner.statementTime()
+	return op.NewAccount(rs.runner.Engine.Memory, rs.runner.Vars.Values().MaxQueryMemory), rs.runner.Tx.statementTime()
 }
 
 // DetachError removes from an error what would be misread outside its statement: the position in the
@@ -101,7 +102,7 @@ func (rs routineSession) DetachError(ctx context.Context, err error) error {
 	c := *e
 	c.Pos = 0
 	if t, columns := write.Shown(e); t != nil {
-		if c.Cause = nil; !r.mayRead(t, columns) {
+		if c.Cause = nil; !r.Identity.mayRead(t, columns) {
 			c.Detail = ""
 		}
 	}

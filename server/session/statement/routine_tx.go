@@ -16,11 +16,11 @@ import (
 // This file implements udf.Transaction.
 
 func (rs routineSession) Status() udf.Status {
-	return udf.Status{HasTransaction: rs.runner.tx.txn != nil, MustRestart: rs.runner.MustRestart(), HasTemporary: rs.runner.temporary.made}
+	return udf.Status{HasTransaction: rs.runner.Tx.txn != nil, MustRestart: rs.runner.MustRestart(), HasTemporary: rs.runner.Temporary.made}
 }
 
 func (rs routineSession) StateVersion() quota.StateVersion {
-	return versionOf(&rs.runner.tx, rs.runner.Vars.Values())
+	return versionOf(&rs.runner.Tx.txState, rs.runner.Vars.Values())
 }
 
 func (rs routineSession) NewStatement(text string, number int, tree ast.Stmt, kind quota.Kind) udf.Statement {
@@ -29,9 +29,9 @@ func (rs routineSession) NewStatement(text string, number int, tree ast.Stmt, ki
 
 // transaction returns the storage transaction, which does not exist yet after COMMIT.
 func (rs routineSession) transaction() *txn.Txn {
-	rs.runner.tx.alone = false
-	rs.runner.tx.ran++
-	return rs.runner.Txn()
+	rs.runner.Tx.alone = false
+	rs.runner.Tx.ran++
+	return rs.runner.Tx.Txn()
 }
 
 func (rs routineSession) NewContext(ctx context.Context) (*op.Context, error) {
@@ -45,15 +45,15 @@ func (r *Runner) NewContextWithoutPlan(ctx context.Context) (*op.Context, error)
 }
 
 func (rs routineSession) Authorize(ctx context.Context, p *planner.Prepared) error {
-	if err := rs.runner.Authorize(p); err != nil {
+	if err := rs.runner.Identity.Authorize(p); err != nil {
 		return err
 	}
-	return rs.runner.OpenDrafts(ctx)
+	return rs.runner.Tx.OpenDrafts(ctx)
 }
 
 func (rs routineSession) WithSnapshot(ctx context.Context, run func() error) error {
 	return rs.runner.Nested(func() error {
-		if err := rs.runner.nextStatement(ctx, rs.runner.tx.txn); err != nil {
+		if err := rs.runner.Tx.nextStatement(ctx, rs.runner.Tx.txn); err != nil {
 			return err
 		}
 		return run()
@@ -67,7 +67,7 @@ func (rs routineSession) EndTransaction(ctx context.Context, commit, chain bool)
 // EndInProcedure commits or rolls back for a procedure, and begins the next transaction. chain gives that
 // the modes of the old one.
 func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err error) {
-	if err := r.NeedOrigin(); err != nil {
+	if err := r.Worker.NeedOrigin(); err != nil {
 		return err
 	}
 	if err := r.host.FinishPinned(ctx); err != nil {
@@ -76,19 +76,19 @@ func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err er
 	// The client's statement cannot be run again once a part of it has been committed.
 	r.isCommitted = true
 	defer r.Slots.Confirm()
-	old, wasDeferred := r.tx, r.deferral.reliance != nil
+	old, wasDeferred := r.Tx.txState, r.Confirmation.deferral.reliance != nil
 	if commit {
-		err = r.Commit(ctx)
+		err = r.Tx.Commit(ctx)
 	} else {
-		r.rollback()
+		r.Tx.rollback()
 	}
-	r.BeginImplicit()
+	r.Tx.BeginImplicit()
 	if wasDeferred {
-		defer r.DeferConfirmation() // after the notices, which end a deferral
+		defer r.Confirmation.Defer() // after the notices, which end a deferral
 	}
-	r.tx.statements = old.statements
+	r.Tx.statements = old.statements
 	if chain {
-		r.tx.isolation, r.tx.readOnly = old.isolation, old.readOnly
+		r.Tx.isolation, r.Tx.readOnly = old.isolation, old.readOnly
 	}
 	r.flushNotices()
 	return err
@@ -103,7 +103,7 @@ func (rs routineSession) Try(ctx context.Context, body func() error) (caught *sq
 		return nil, txn.ErrConflict
 	}
 	t := rs.transaction()
-	before := r.newSavepoint()
+	before := r.Tx.newSavepoint()
 	before.mark = t.Savepoint()
 	err = body()
 	if err == nil {
@@ -115,8 +115,8 @@ func (rs routineSession) Try(ctx context.Context, body func() error) (caught *sq
 	if err := t.RollbackTo(before.mark); err != nil {
 		return nil, r.Translate(err)
 	}
-	r.undoSince(&before)
-	r.tx.readOnly = before.readOnly
+	r.Tx.undoSince(&before)
+	r.Tx.readOnly = before.readOnly
 	return caught, nil
 }
 
@@ -137,7 +137,7 @@ func (rs routineSession) mayCatch(ctx context.Context, e *sqlerr.Error) bool {
 	case e.Cause == nil: // such as the errors of RAISE
 		return true
 	case e.Code == sqlerr.SerializationFailure:
-		return r.tx.isolationName(r) != "read committed" && !errors.Is(e, txn.ErrLost)
+		return r.Tx.isolationName() != "read committed" && !errors.Is(e, txn.ErrLost)
 	}
 	return e.Code != sqlerr.CannotConnectNow && e.Code != sqlerr.TransactionResolutionUnknown
 }

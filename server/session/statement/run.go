@@ -69,7 +69,7 @@ var planChecks = []struct {
 	{whenPlanned, FromFunction, (*Runner).checkNestedDDL},
 	{whenPlanned, fromUser, (*Runner).checkNotPending},
 	{whenPlanned, fromUser, (*Runner).reportNotices},
-	{whenPlanned, fromUser, func(r *Runner, p *Plan) error { return r.Authorize(p.Prepared) }},
+	{whenPlanned, fromUser, func(r *Runner, p *Plan) error { return r.Identity.Authorize(p.Prepared) }},
 	{whenPlanned, fromServer, (*Runner).mayUseSequences},
 	{whenPlanned, fromUser, (*Runner).checkPopulated},
 	{whenPlanned, fromUser, (*Runner).checkViewsAllowed},
@@ -100,7 +100,7 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 	if hasOwnEnd {
 		r.beginStatement()
 	}
-	r.tx.frame.delivery = to.Delivery
+	r.Tx.frame.delivery = to.Delivery
 	if p, err = r.planRequest(ctx, req); err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 		return p, nil
 	}
 	if p.DDL {
-		r.madeTemporary(p.Temporary)
+		r.Temporary.noteMade(p.Temporary)
 	}
 	if err := r.endStatement(ctx); err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 		return nil, err
 	}
 	if p.Writes && req.Origin == FromClient && !r.Routines.InCall() {
-		r.forgetIdleWriter()
+		r.Tx.forgetIdleWriter()
 	}
 	return p, nil
 }
@@ -145,16 +145,16 @@ func (r *Runner) planRequest(ctx context.Context, req Request) (*Plan, error) {
 	}
 	if !req.KeepsSnapshot {
 		// At a higher level, any write during the scan would fail the transaction (txn.Txn.ChangeTable).
-		if req.Origin == FromClient && onlyValidates(req.Statement.AST) && r.isolation() == txn.ReadCommitted {
+		if req.Origin == FromClient && onlyValidates(req.Statement.AST) && r.Tx.storageIsolation() == txn.ReadCommitted {
 			return r.planValidation(ctx, req.Statement)
 		}
-		f := &r.tx.frame
+		f := &r.Tx.frame
 		f.params = req.Params
 		defer func() { f.params = nil }()
 		return r.beginWithoutExpired(ctx, req.Statement)
 	}
-	p, err := r.ready(ctx, req.Statement)
-	r.tx.frame.hasSnapshot = err == nil && r.tx.txn.ReadTS() != 0 && !r.tx.hasJustDeletedFrom(r.View(), p)
+	p, err := r.Plans.ready(ctx, req.Statement)
+	r.Tx.frame.hasSnapshot = err == nil && r.Tx.txn.ReadTS() != 0 && !r.Tx.hasJustDeletedFrom(r.Tx.View(), p)
 	return p, err
 }
 
@@ -194,13 +194,13 @@ func (r *Runner) FirstRow(ctx context.Context, p *Plan) (row []vector.Datum, err
 // PlanAtSnapshot returns the plan of a statement, and takes the snapshot that it is to read. It plans
 // again if the snapshot shows another catalog.
 func (r *Runner) PlanAtSnapshot(ctx context.Context, st *Statement) (*Plan, error) {
-	plan, err := r.ready(ctx, st)
+	plan, err := r.Plans.ready(ctx, st)
 	for holds := false; err == nil && !plan.DDL && !holds; {
 		// Only the first snapshot of a transaction can be one of the shortcuts for autocommit.
-		planned, isOrdinary := plan.definitions, r.tx.txn != nil && r.tx.txn.ReadTS() != 0
-		if holds, err = r.take(ctx, plan); err == nil && !holds {
-			plan, err = r.ready(ctx, st)
-			holds = err == nil && isOrdinary && r.adoptSnapshot(plan, planned)
+		planned, isOrdinary := plan.definitions, r.Tx.txn != nil && r.Tx.txn.ReadTS() != 0
+		if holds, err = r.Tx.take(ctx, plan); err == nil && !holds {
+			plan, err = r.Plans.ready(ctx, st)
+			holds = err == nil && isOrdinary && r.Plans.adoptSnapshot(plan, planned)
 		}
 	}
 	return plan, err
@@ -208,17 +208,17 @@ func (r *Runner) PlanAtSnapshot(ctx context.Context, st *Statement) (*Plan, erro
 
 // beginStatement forgets the work that a failed statement or attempt has left for endStatement.
 func (r *Runner) beginStatement() {
-	r.foreign.BeginStatement()
-	r.triggers.BeginStatement()
+	r.Tx.foreign.BeginStatement()
+	r.Tx.triggers.BeginStatement()
 }
 
 // endStatement does the work that follows the last row of any statement.
 func (r *Runner) endStatement(ctx context.Context) error {
-	r.tx.frame.plan = nil
-	if err := r.foreign.Enforce(ctx); err != nil {
+	r.Tx.frame.plan = nil
+	if err := r.Tx.foreign.Enforce(ctx); err != nil {
 		return err
 	}
-	return r.triggers.Fire(ctx)
+	return r.Tx.triggers.Fire(ctx)
 }
 
 // EndEarly is for a sink that has taken all rows, and must not pass them on before the statement is
@@ -227,7 +227,7 @@ func (r *Runner) EndEarly(ctx context.Context, e *Execution) error {
 	if r.MustRestart() {
 		return txn.ErrConflict
 	}
-	if !r.foreign.HasChanges() && !r.triggers.HasEvents() {
+	if !r.Tx.foreign.HasChanges() && !r.Tx.triggers.HasEvents() {
 		return nil
 	}
 	return errors.Join(e.End(), r.endStatement(ctx))
@@ -237,8 +237,8 @@ func (r *Runner) EndEarly(ctx context.Context, e *Execution) error {
 // statement, the snapshot brings the catalog up to date and marks where a restart would return to.
 func (r *Runner) BeginWithoutPlan(ctx context.Context) error {
 	r.beginStatement()
-	if _, err := r.TxnAtSnapshot(ctx); err != nil {
+	if _, err := r.Tx.TxnAtSnapshot(ctx); err != nil {
 		return err
 	}
-	return r.RefreshCatalog(ctx)
+	return r.Tx.RefreshCatalog(ctx)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
@@ -27,10 +26,21 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// Runner runs the statements of one session, and holds its transaction. It belongs to the goroutine of
-// the session's connection.
+// Runner runs the statements of one session. It belongs to the goroutine of the session's connection.
 type Runner struct {
 	Engine *Engine
+
+	// These parts each own one kind of the session's state. They point back to the Runner, which therefore
+	// must not be copied.
+	Tx           Transaction
+	Identity     Identity
+	Plans        Plans
+	Temporary    Temporary
+	Forwarder    Forwarder
+	Worker       Worker
+	Confirmation Confirmation
+	Description  Description
+
 	// These are the session's parts of the services that statements use.
 	Vars          *settings.Variables
 	Routines      *udf.Runtime
@@ -45,46 +55,25 @@ type Runner struct {
 	// Prepared has the statements that the client has prepared.
 	Prepared PreparedStatements
 
-	host           Host
-	user, database string // user is the role that logged in
-	databaseID     schema.ObjectID
-	pid            uint32
-	server         netip.AddrPort // where the client has come to, zero for a Unix socket
-	workers        int            // overrides Engine.Workers unless it is 0
+	host       Host
+	database   string
+	databaseID schema.ObjectID
+	pid        uint32
+	server     netip.AddrPort // where the client has come to, zero for a Unix socket
+	workers    int            // overrides Engine.Workers unless it is 0
 	// terminate is pgwire.Startup.Terminate.
 	terminate func(*sqlerr.Error)
 
-	rights Authority // as far as they still hold
-	// assumed are the roles that the session has been, by name: one of the same name
-	// that is made later is another. It grows with the roles that SET ROLE names.
-	assumed map[string]schema.ObjectID
-	// configuring guards Vars between the goroutines of a statement that calls set_config.
-	configuring sync.Mutex
 	// values is the result of ValueFormat for valuesKey, and dated is that of ValuesNow, or nil.
 	values, dated *value.Settings
 	valuesKey     lookupKey
-	fingerprint   settingsFingerprint
-
-	tx        transaction
-	xids      xidState
-	foreign   *foreignkey.Enforcer
-	triggers  *trigger.Queue
-	temporary temporary
-	random    op.Random
-	// afterCatalogCommit, unless nil, follows the next commit that changes the catalog.
-	afterCatalogCommit func()
+	random        op.Random
 
 	// replies takes the output of the client's statement, and is nil between statements.
 	replies Replies
 	notices []*sqlerr.Error // not sent yet
-	// connection is the client's, also between statements, and deferral says which of its replies are held back.
+	// connection is the client's, also between statements.
 	connection *pgwire.Writer
-	deferral   deferral
-	// hasMetDeposed says that a confirmation of the client's statement has failed, and hasLostReplies that the
-	// replies to earlier messages were withdrawn for that. isLast is the argument of EnterStatement.
-	hasMetDeposed, hasLostReplies, isLast bool
-	// described is the catalog revision by which a Parse has been answered that its run has yet to confirm, or 0.
-	described int64
 	// flushed is when notices were last sent in the middle of a statement.
 	flushed time.Time
 	// kind is the admission.Ticket.Kind of the client's statement.
@@ -101,22 +90,7 @@ type Runner struct {
 	// due is when statement_timeout ends the statement whose messages come; zero before the first.
 	due time.Time
 
-	// identity is the result of Identity for the settings identityOf.
-	identity   []byte
-	identityOf *settings.Values
-	// isWorker is set by NewWorker. clockOffset is how far the clock of its visit's origin is ahead.
-	isWorker    bool
-	visit       visit
-	clockOffset time.Duration
-
-	memory    stateMemory
-	plans     quota.Cache
-	templates planTemplates
-	repeated  repeatedTexts
-	resting   restingOperators // closed, to be opened again
-	// restsLongParams says that some of those refer to long values; see mayKeep.
-	restsLongParams bool
-	internal        map[string]*Statement // the server's own statements, by text and parameter types
+	memory stateMemory
 	// spareFrames are left from calls of Nested.
 	spareFrames []*suspendedFrame
 }
@@ -163,20 +137,27 @@ type Replies interface {
 func newRunner(e *Engine, h Host, st pgwire.Startup, database *schema.Object, user schema.ObjectID) *Runner {
 	r := &Runner{
 		halted: e.DB.Halted().Done(), terminate: st.Terminate, connection: st.Replies,
-		Engine: e, host: h, user: st.User, pid: st.PID, server: st.Server, database: database.Name, databaseID: database.ID,
-		assumed: map[string]schema.ObjectID{st.User: user},
-		Vars:    e.Settings.NewVariables(),
-		Audit:   e.Audit.Session(audit.Actor{User: st.User, Database: database.Name, Client: st.Origin}, st.PID),
-		memory:  stateMemory{quota: quota.New(e.StateMemory)},
-		plans:   quota.NewCache(e.PlanMemory),
+		Engine: e, host: h, pid: st.PID, server: st.Server, database: database.Name, databaseID: database.ID,
+		Identity: Identity{user: st.User, assumed: map[string]schema.ObjectID{st.User: user}},
+		Vars:     e.Settings.NewVariables(),
+		Audit:    e.Audit.Session(audit.Actor{User: st.User, Database: database.Name, Client: st.Origin}, st.PID),
+		memory:   stateMemory{quota: quota.New(e.StateMemory)},
+		Plans:    Plans{cache: quota.NewCache(e.PlanMemory)},
 	}
+	r.linkParts()
 	r.Prepared = newPreparedStatements(r)
 	r.Sequences = e.Sequences.NewSession(sequenceConnection{r})
-	r.foreign = foreignkey.New(keySession{r}, e.Memory)
-	r.Routines = udf.New(routineSession{r}, r.Vars, &r.plans)
-	r.triggers = trigger.NewQueue(triggerSession{r}, e.Memory)
-	r.temporary.namespace = schema.TemporaryOf(uint64(r.pid))
+	r.Tx.foreign = foreignkey.New(keySession{r}, e.Memory)
+	r.Routines = udf.New(routineSession{r}, r.Vars, &r.Plans.cache)
+	r.Tx.triggers = trigger.NewQueue(triggerSession{r}, e.Memory)
+	r.Temporary.namespace = schema.TemporaryOf(uint64(r.pid))
 	return r
+}
+
+// linkParts points the parts of a new Runner back to it.
+func (r *Runner) linkParts() {
+	r.Tx.runner, r.Identity.runner, r.Plans.runner, r.Temporary.runner = r, r, r, r
+	r.Forwarder.runner, r.Worker.runner, r.Confirmation.runner, r.Description.runner = r, r, r, r
 }
 
 // NewRunner returns the Runner of a session that role has logged in to. It applies the settings of the
@@ -192,11 +173,11 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 			st.Terminate(e)
 		},
 	})
-	if err := r.Vars.Together(func() error { return r.applyStartupSettings(database, role, st.Parameters) }); err != nil {
+	if err := r.Vars.Together(func() error { return r.Identity.applyStartupSettings(database, role, st.Parameters) }); err != nil {
 		return nil, err
 	}
 	r.Backend = &monitor.Backend{
-		Identity:  monitor.Identity{PID: r.pid, User: r.user, Database: r.database, DatabaseID: r.databaseID, Client: st.Client, Start: e.Clock(), IsReplication: st.IsReplication, Encryption: st.Encryption},
+		Identity:  monitor.Identity{PID: r.pid, User: r.Identity.user, Database: r.database, DatabaseID: r.databaseID, Client: st.Client, Start: e.Clock(), IsReplication: st.IsReplication, Encryption: st.Encryption},
 		Interrupt: st.Interrupt, Advisory: r.Advisory, Task: st.Task,
 	}
 	r.Vars.Watch(func(v *settings.Values) {
@@ -212,15 +193,15 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 // Close rolls back what is open. The session has closed its portals.
 func (r *Runner) Close() {
 	defer r.memory.quota.Close()
-	defer r.plans.Close()
-	defer func() { r.resting.forgetAll() }()
-	r.deferral.reliance.Close()
-	if r.rollback(); r.isWorker {
+	defer r.Plans.cache.Close()
+	defer func() { r.Plans.resting.forgetAll() }()
+	r.Confirmation.deferral.reliance.Close()
+	if r.Tx.rollback(); r.Worker.isWorker {
 		return // each visit has cleaned up after itself
 	}
 	r.Advisory.Close()
 	r.Notifications.Close()
-	r.closeTemporary()
+	r.Temporary.close()
 	r.Recorder.Close()
 	r.Engine.Stats.ForgetDatabases(func(id schema.ObjectID) bool { return r.Engine.Catalog.Object(id) != nil })
 	r.Engine.Activity.Remove(r.Backend)
@@ -235,24 +216,25 @@ func (r *Runner) SetScript(hasSeveral bool) { r.several = hasSeveral }
 // EnterStatement begins a statement of the client, and returns the time. fingerprint is that of parse.Statement,
 // or 0. isLast says that nothing follows in an implicit transaction. The caller must call LeaveStatement.
 func (r *Runner) EnterStatement(text string, fingerprint uint64, isLast bool, to Replies) time.Time {
-	r.BeginImplicit()
-	r.tx.statements++
-	r.tx.alone = isLast && r.tx.status == Implicit && r.tx.statements == 1
-	r.tx.frame, r.isCommitted, r.replies = frame{}, false, to
-	r.kind, r.isLast, r.hasMetDeposed, r.hasLostReplies = fingerprint, isLast, false, false
+	r.Tx.BeginImplicit()
+	r.Tx.statements++
+	r.Tx.alone = isLast && r.Tx.status == Implicit && r.Tx.statements == 1
+	r.Tx.frame, r.isCommitted, r.replies = frame{}, false, to
+	r.kind = fingerprint
+	r.Confirmation.isLast, r.Confirmation.hasMetDeposed, r.Confirmation.hasLostReplies = isLast, false, false
 	return r.active(text)
 }
 
 // LeaveStatement ends a statement of the client, and sends its remaining notices.
 func (r *Runner) LeaveStatement() {
-	r.watchTransactionTime()
+	r.Tx.watchTransactionTime()
 	r.Slots.Confirm()
 	r.SendNotices()
-	r.tx.frame, r.replies = frame{}, nil
-	r.deferral.hasResults = r.deferral.reliance != nil
-	if r.restsLongParams {
-		r.resting.forgetAll()
-		r.restsLongParams = false
+	r.Tx.frame, r.replies = frame{}, nil
+	r.Confirmation.deferral.hasResults = r.Confirmation.deferral.reliance != nil
+	if r.Plans.restsLongParams {
+		r.Plans.resting.forgetAll()
+		r.Plans.restsLongParams = false
 	}
 }
 
@@ -272,7 +254,7 @@ func (r *Runner) CurrentDatabase() schema.ObjectID { return r.databaseID }
 // active tells others that a statement runs, and returns the time.
 func (r *Runner) active(text string) time.Time {
 	now := r.Engine.Clock()
-	r.Backend.Set(monitor.BackendState{State: "active", Changed: now, Begin: now, Query: text, Transaction: r.tx.start})
+	r.Backend.Set(monitor.BackendState{State: "active", Changed: now, Begin: now, Query: text, Transaction: r.Tx.start})
 	return now
 }
 
@@ -287,11 +269,11 @@ func (r *Runner) holds(memory *op.Account) {
 func (r *Runner) idle() {
 	st := r.Backend.State()
 	st.Memory, st.Changed, st.Transaction = nil, r.Engine.Clock(), time.Time{}
-	switch r.tx.status {
+	switch r.Tx.status {
 	case Block:
-		st.State, st.Transaction = "idle in transaction", r.tx.start
+		st.State, st.Transaction = "idle in transaction", r.Tx.start
 	case Failed:
-		st.State, st.Transaction = "idle in transaction (aborted)", r.tx.start
+		st.State, st.Transaction = "idle in transaction (aborted)", r.Tx.start
 	default:
 		st.State = "idle"
 	}

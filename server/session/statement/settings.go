@@ -21,17 +21,17 @@ import (
 )
 
 // applyStartupSettings sets the role's default parameters, and then those that the client sent.
-func (r *Runner) applyStartupSettings(database, role *schema.Object, parameters map[string]string) error {
-	for _, setting := range append([]string{"session_authorization=" + r.user}, settingsOf(database, role)...) {
+func (who *Identity) applyStartupSettings(database, role *schema.Object, parameters map[string]string) error {
+	for _, setting := range append([]string{"session_authorization=" + who.user}, settingsOf(database, role)...) {
 		name, text, _ := strings.Cut(setting, "=")
-		err := r.Vars.Set(settings.Startup, name, text)
+		err := who.runner.Vars.Set(settings.Startup, name, text)
 		// An earlier release may have stored a value that it accepted and ignored. The role's programs would get
 		// other results than they ask for. Only a superuser is let in, who has to remove the value.
 		if refusal, ok := errors.AsType[*sqlerr.Error](err); ok && refusal.Code == sqlerr.FeatureNotSupported {
 			refusal = refusal.WithHint("Remove the setting with ALTER ROLE or ALTER DATABASE, and RESET %s.", name)
 			if err = refusal; role.Role.Superuser {
 				refusal.Severity, err = "WARNING", nil
-				r.Notice(refusal)
+				who.runner.Notice(refusal)
 			}
 		}
 		if err != nil {
@@ -40,9 +40,9 @@ func (r *Runner) applyStartupSettings(database, role *schema.Object, parameters 
 	}
 	set := func(name, text string) error {
 		if strings.EqualFold(name, "session_authorization") {
-			return r.Set(settings.DryRun, name, text) // as in PostgreSQL, it stays who logged in
+			return who.Set(settings.DryRun, name, text) // as in PostgreSQL, it stays who logged in
 		}
-		return r.Set(settings.Startup, name, text)
+		return who.Set(settings.Startup, name, text)
 	}
 	if err := settings.ParseStartupOptions(parameters["options"], set); err != nil {
 		return err
@@ -59,17 +59,18 @@ func (r *Runner) applyStartupSettings(database, role *schema.Object, parameters 
 }
 
 // Setting is current_setting.
-func (r *Runner) Setting(name string) (string, bool) {
+func (who *Identity) Setting(name string) (string, bool) {
+	r := who.runner
 	switch name {
 	case "transaction_isolation":
-		return r.tx.isolationName(r), true
+		return r.Tx.isolationName(), true
 	case "is_superuser":
-		a, err := r.Authority()
+		a, err := who.Authority()
 		return settings.OnOff(err == nil && a.IsSuperuser), true
 	case "transaction_deferrable":
-		return settings.OnOff(r.tx.isDeferrable(r)), true
+		return settings.OnOff(r.Tx.isDeferrable()), true
 	case "transaction_read_only":
-		return settings.OnOff(r.IsReadOnly()), true
+		return settings.OnOff(r.Tx.IsReadOnly()), true
 	}
 	return r.Vars.Get(name)
 }
@@ -97,11 +98,11 @@ func (e *Engine) AuditPolicy(user, database string) audit.Policy {
 }
 
 // checkMaySet refuses to let an ordinary role change a parameter that is reserved for superusers.
-func (r *Runner) checkMaySet(name string) error {
+func (who *Identity) checkMaySet(name string) error {
 	if !settings.IsForSuperusers(name) {
 		return nil
 	}
-	a, err := r.Authority()
+	a, err := who.Authority()
 	if err == nil && !a.IsSuperuser {
 		err = errMayNotSet(name)
 	}
@@ -113,25 +114,26 @@ func errMayNotSet(name string) error {
 }
 
 // checkMayChange is checkMaySet for the session's own parameters.
-func (r *Runner) checkMayChange(scope settings.Scope, name string) error {
+func (who *Identity) checkMayChange(scope settings.Scope, name string) error {
 	if settings.IsFixedAtLogin(name) && scope != settings.Startup {
 		return nil // Variables refuses it for every role
 	}
-	return r.checkMaySet(name)
+	return who.checkMaySet(name)
 }
 
 // ResetAll is RESET ALL.
-func (r *Runner) ResetAll() {
-	a, err := r.Authority()
-	r.Vars.ResetAll(err == nil && a.IsSuperuser)
+func (who *Identity) ResetAll() {
+	a, err := who.Authority()
+	who.runner.Vars.ResetAll(err == nil && a.IsSuperuser)
 }
 
 // Set gives a parameter a value, if the current role may.
-func (r *Runner) Set(scope settings.Scope, name, text string) error {
+func (who *Identity) Set(scope settings.Scope, name, text string) error {
+	r := who.runner
 	if settings.IsRole(name) {
-		return r.assume(scope, strings.ToLower(name), text)
+		return who.assume(scope, strings.ToLower(name), text)
 	}
-	if err := r.checkMayChange(scope, name); err != nil {
+	if err := who.checkMayChange(scope, name); err != nil {
 		return err
 	}
 	// The value is charged before it is stored. Afterwards the charge is corrected, because the value
@@ -145,19 +147,19 @@ func (r *Runner) Set(scope settings.Scope, name, text string) error {
 }
 
 // Reset gives a parameter the value that it had at the start.
-func (r *Runner) Reset(scope settings.Scope, name string) error {
-	text, _ := r.Vars.ResetValue(name)
-	if err := r.checkMayChange(scope, name); err != nil {
+func (who *Identity) Reset(scope settings.Scope, name string) error {
+	text, _ := who.runner.Vars.ResetValue(name)
+	if err := who.checkMayChange(scope, name); err != nil {
 		return err
 	}
 	if !settings.IsRole(name) {
-		return r.Vars.Reset(scope, name)
+		return who.runner.Vars.Reset(scope, name)
 	}
-	return r.assume(scope, strings.ToLower(name), text)
+	return who.assume(scope, strings.ToLower(name), text)
 }
 
 // SettingText joins the values of SET; a list is stored as SHOW prints it.
-func (r *Runner) SettingText(st *ast.SetVar) (string, error) {
+func (who *Identity) SettingText(st *ast.SetVar) (string, error) {
 	path := strings.EqualFold(st.Name, "search_path")
 	list := path || strings.EqualFold(st.Name, "datestyle")
 	if len(st.Values) > 1 && !list {
@@ -187,7 +189,7 @@ func (r *Runner) SettingText(st *ast.SetVar) (string, error) {
 			}
 			words = append(words, word)
 		case *ast.Cast:
-			word, err := r.zoneInterval(e)
+			word, err := who.zoneInterval(e)
 			if err != nil {
 				return "", err
 			}
@@ -201,7 +203,7 @@ func (r *Runner) SettingText(st *ast.SetVar) (string, error) {
 
 // zoneInterval is SET TIME ZONE INTERVAL '…': the seconds east of Greenwich, as the
 // hours that the setting takes.
-func (r *Runner) zoneInterval(e *ast.Cast) (string, error) {
+func (who *Identity) zoneInterval(e *ast.Cast) (string, error) {
 	c, ok := e.X.(*ast.Const)
 	if !ok {
 		return "", sqlerr.NotSupported("this form of SET TIME ZONE").At(e.Pos)
@@ -210,7 +212,7 @@ func (r *Runner) zoneInterval(e *ast.Cast) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	values := r.ValueFormat()
+	values := who.runner.ValueFormat()
 	d, err := value.Parse(t, c.Raw, values)
 	if err != nil {
 		return "", err
@@ -223,15 +225,16 @@ func (r *Runner) zoneInterval(e *ast.Cast) (string, error) {
 }
 
 // Settings is syscat.Session's: all parameters but placeholders.
-func (r *Runner) Settings() []syscat.Setting {
-	r.configuring.Lock()
-	defer r.configuring.Unlock()
+func (who *Identity) Settings() []syscat.Setting {
+	r := who.runner
+	who.configuring.Lock()
+	defer who.configuring.Unlock()
 	var list []syscat.Setting
 	for _, def := range r.Engine.Settings.All() {
 		if settings.IsRole(def.Name) {
 			continue
 		}
-		value, _ := r.Setting(def.Name)
+		value, _ := who.Setting(def.Name)
 		reset, _ := r.Vars.ResetValue(def.Name)
 		list = append(list, syscat.Setting{
 			Name: def.Name, Value: value, Boot: def.Default, Reset: reset, Changed: r.Vars.IsChanged(def.Name), Description: def.Description,
@@ -242,11 +245,13 @@ func (r *Runner) Settings() []syscat.Setting {
 
 // Configure is syscat.Session's; it may be called by several goroutines of a
 // statement.
-func (r *Runner) Configure(name string, value *string, local bool) (string, error) {
-	r.configuring.Lock()
-	defer r.configuring.Unlock()
-	if r.tx.frame.unconfigured == nil {
-		r.tx.frame.unconfigured = new(r.Vars.Save())
+func (who *Identity) Configure(name string, value *string, local bool) (string, error) {
+	r := who.runner
+	who.configuring.Lock()
+	defer who.configuring.Unlock()
+	// A restart of the statement must undo set_config, so the first call saves the settings.
+	if r.Tx.frame.unconfigured == nil {
+		r.Tx.frame.unconfigured = new(r.Vars.Save())
 	}
 	scope := settings.Session
 	if local {
@@ -254,27 +259,27 @@ func (r *Runner) Configure(name string, value *string, local bool) (string, erro
 	}
 	var err error
 	if value == nil {
-		err = r.Reset(scope, name)
+		err = who.Reset(scope, name)
 	} else {
-		err = r.Set(scope, name, *value)
+		err = who.Set(scope, name, *value)
 	}
 	if err != nil {
 		return "", err
 	}
-	text, _ := r.Setting(strings.ToLower(name))
+	text, _ := who.Setting(strings.ToLower(name))
 	return text, nil
 }
 
 // settingNow is Setting for the goroutines of a statement.
-func (r *Runner) settingNow(name string) (string, bool) {
-	r.configuring.Lock()
-	defer r.configuring.Unlock()
-	return r.Setting(name)
+func (who *Identity) settingNow(name string) (string, bool) {
+	who.configuring.Lock()
+	defer who.configuring.Unlock()
+	return who.Setting(name)
 }
 
 // Exclusively calls f while no other worker of the running statement uses the session's settings or roles.
-func (r *Runner) Exclusively(f func() error) error {
-	r.configuring.Lock()
-	defer r.configuring.Unlock()
+func (who *Identity) Exclusively(f func() error) error {
+	who.configuring.Lock()
+	defer who.configuring.Unlock()
 	return f()
 }

@@ -102,7 +102,8 @@ type settingsFingerprint struct {
 
 // sharedKeyOf returns the key under which sessions share the plan of st. ok is false if something
 // that only this session sees may affect that plan.
-func (r *Runner) sharedKeyOf(st *Statement, key planKey) (_ sharedKey, ok bool) {
+func (ps *Plans) sharedKeyOf(st *Statement, key planKey) (_ sharedKey, ok bool) {
+	r := ps.runner
 	// Only for these statements is the text known to be the source of the tree.
 	hasSource := st.End != 0 || st.Kind == quota.Function || st.Kind == quota.Dynamic || st.Kind == quota.Internal
 	if !hasSource || !key.settings.ReusePlans || len(st.Text) > maxSharedText || st.Variables.Relations != nil ||
@@ -110,11 +111,11 @@ func (r *Runner) sharedKeyOf(st *Statement, key planKey) (_ sharedKey, ok bool) 
 		key.catalog.OfDescriptors() != r.Engine.Catalog.View().Stamp().OfDescriptors() {
 		return sharedKey{}, false
 	}
-	if r.fingerprint.of != key.settings {
-		r.fingerprint = settingsFingerprint{key.settings, r.Vars.Fingerprint()}
+	if ps.fingerprint.of != key.settings {
+		ps.fingerprint = settingsFingerprint{key.settings, r.Vars.Fingerprint()}
 	}
 	return sharedKey{
-		database: key.database, user: r.UserName(), sessionUser: key.settings.SessionUser, settings: r.fingerprint.text,
+		database: key.database, user: r.Identity.UserName(), sessionUser: key.settings.SessionUser, settings: ps.fingerprint.text,
 		text: st.Text, start: st.Start, isInner: st.inner,
 	}, true
 }

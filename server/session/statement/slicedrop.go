@@ -57,37 +57,38 @@ func dropsOf(t *schema.Table, starts []int64, selected schema.Timestamp) []pendi
 
 // DropAtCommit removes neighbouring slices of t after the commit. starts are in order. selected is a
 // timestamp from after LockForDrop.
-func (r *Runner) DropAtCommit(t *schema.Table, starts []int64, selected schema.Timestamp) {
-	r.tx.drops = append(r.tx.drops, dropsOf(t, starts, selected)...)
+func (tx *Transaction) DropAtCommit(t *schema.Table, starts []int64, selected schema.Timestamp) {
+	tx.drops = append(tx.drops, dropsOf(t, starts, selected)...)
 }
 
 // DropsSlice is syscat.Session's.
-func (r *Runner) DropsSlice(t *schema.Table, start int64) bool {
-	return slices.ContainsFunc(r.tx.drops, func(d pendingDrop) bool {
+func (tx *Transaction) DropsSlice(t *schema.Table, start int64) bool {
+	return slices.ContainsFunc(tx.drops, func(d pendingDrop) bool {
 		return !d.kept && d.table.Storage() == t.Storage() && d.from <= start && (start < d.before || d.before == math.MaxInt64)
 	})
 }
 
 // LockForDrop waits for the writers of t, and keeps new ones out until the transaction ends.
-func (r *Runner) LockForDrop(ctx context.Context, t *schema.Table) error {
-	x := r.Txn()
+func (tx *Transaction) LockForDrop(ctx context.Context, t *schema.Table) error {
+	r := tx.runner
+	x := tx.Txn()
 	if err := x.ChangeTableYielding(ctx, t.Storage(), tablelock.AccessExclusive); err != nil && !errors.Is(err, txn.ErrTableGone) {
 		return r.Translate(err)
 	}
 	if err := r.Engine.DB.Sync(ctx); err != nil {
 		return r.Translate(err)
 	}
-	return r.RefreshCatalog(ctx)
+	return tx.RefreshCatalog(ctx)
 }
 
 // deleteDropped deletes the rows of pending drops from the tables that p uses.
-func (r *Runner) deleteDropped(ctx context.Context, p *Plan) error {
-	for i := range r.tx.drops {
-		d := &r.tx.drops[i]
-		adds := slices.Contains(ChangedStorages(p.Plan, r.View()), d.table.Storage())
+func (tx *Transaction) deleteDropped(ctx context.Context, p *Plan) error {
+	for i := range tx.drops {
+		d := &tx.drops[i]
+		adds := slices.Contains(ChangedStorages(p.Plan, tx.View()), d.table.Storage())
 		uses := adds
 		for _, a := range p.Access {
-			if d.concerns(r.View(), a) {
+			if d.concerns(tx.View(), a) {
 				uses, adds = true, adds || a.Need&(schema.Insert|schema.Update) != 0
 			}
 		}
@@ -95,16 +96,16 @@ func (r *Runner) deleteDropped(ctx context.Context, p *Plan) error {
 		if !uses || d.deleted {
 			continue
 		}
-		if len(r.View().RollupsOn(schema.ObjectID(d.table.ID))) > 0 || d.table.RollupID() != 0 {
+		if len(tx.View().RollupsOn(schema.ObjectID(d.table.ID))) > 0 || d.table.RollupID() != 0 {
 			// Continuous aggregates outlive dropped slices, but would follow a DELETE.
 			return sqlerr.NotSupported("using a table of a continuous aggregate after drop_chunks in the same transaction")
 		}
-		if t := r.View().TableByID(d.table.ID); t.Archive != "" { // deleted rows never reach the archive
+		if t := tx.View().TableByID(d.table.ID); t.Archive != "" { // deleted rows never reach the archive
 			return sqlerr.NotSupported("using a table with an archive after drop_chunks in the same transaction")
 		}
-		d.deleted, d.deletedBy = true, r.tx.statements // the DELETE comes here too
-		statement := func() foreignkey.Statement { return d.deleteStatement(r.View().TableByID(d.table.ID)) }
-		if err := r.runInternal(ctx, statement, func(*vector.Batch) {}); err != nil {
+		d.deleted, d.deletedBy = true, tx.statements // the DELETE comes here too
+		statement := func() foreignkey.Statement { return d.deleteStatement(tx.View().TableByID(d.table.ID)) }
+		if err := tx.runner.runInternal(ctx, statement, func(*vector.Batch) {}); err != nil {
 			return err
 		}
 	}
@@ -114,7 +115,7 @@ func (r *Runner) deleteDropped(ctx context.Context, p *Plan) error {
 // hasJustDeletedFrom reports whether the client's current statement has deleted the rows of a pending
 // drop from a table that p uses. The snapshot of that statement may still have them, so even a STABLE
 // function needs a new one for p.
-func (t *transaction) hasJustDeletedFrom(view *catalog.View, p *Plan) bool {
+func (t *txState) hasJustDeletedFrom(view *catalog.View, p *Plan) bool {
 	return slices.ContainsFunc(t.drops, func(d pendingDrop) bool {
 		return d.deleted && d.deletedBy == t.statements &&
 			slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return d.concerns(view, a) })
@@ -174,16 +175,16 @@ func firstValueFrom(t *schema.Table, us int64) int64 {
 
 // locksForDrops returns the storages that must stay locked from the commit until their slices are
 // removed. Otherwise a writer that has waited for the lock could write to them, and the drop would fail.
-func (r *Runner) locksForDrops() (storages []schema.TableID) {
-	view := r.View()
-	for _, d := range r.tx.drops {
+func (tx *Transaction) locksForDrops() (storages []schema.TableID) {
+	view := tx.View()
+	for _, d := range tx.drops {
 		// The commit itself locks a storage that it drops or empties.
 		t := view.TableByID(d.table.ID)
 		if d.kept || t == nil || t.Storage() != d.table.Storage() || t.Temporary != 0 {
 			continue
 		}
 		// Freezing buckets before another table's slices are removed would wait for such a lock.
-		several := slices.ContainsFunc(r.tx.drops, func(other pendingDrop) bool { return other.table.ID != t.ID })
+		several := slices.ContainsFunc(tx.drops, func(other pendingDrop) bool { return other.table.ID != t.ID })
 		if t.RollupID() == 0 && (!several || len(rollup.Joiners(view, t)) == 0) {
 			storages = append(storages, t.Storage())
 		}
@@ -193,11 +194,12 @@ func (r *Runner) locksForDrops() (storages []schema.TableID) {
 
 // removeDropped removes the slices that the committed transaction t has dropped. A failure is an
 // error only if t did nothing else, because a client takes an error to mean that nothing was committed.
-func (r *Runner) removeDropped(ctx context.Context, t *transaction) error {
+func (tx *Transaction) removeDropped(ctx context.Context, t *txState) error {
+	r := tx.runner
 	for i, d := range t.drops {
 		var err error
 		if !d.kept {
-			err = r.removeSlices(ctx, t.txn, d)
+			err = tx.removeSlices(ctx, t.txn, d)
 		}
 		if i == len(t.drops)-1 {
 			err = errors.Join(err, t.txn.ReleaseTables())
@@ -223,7 +225,7 @@ func (r *Runner) removeDropped(ctx context.Context, t *transaction) error {
 }
 
 // removeSlices removes the slices of d, which the committed transaction x has dropped.
-func (r *Runner) removeSlices(ctx context.Context, x *txn.Txn, d pendingDrop) error {
+func (tx *Transaction) removeSlices(ctx context.Context, x *txn.Txn, d pendingDrop) error {
 	ctx, cancel := context.WithTimeout(ctx, EndTimeout)
 	defer cancel()
 	since := d.selected
@@ -231,7 +233,7 @@ func (r *Runner) removeSlices(ctx context.Context, x *txn.Txn, d pendingDrop) er
 		since = 0 // refreshes do not count, and no other client writes a temporary table
 	}
 	for {
-		_, err := x.DropSlices(ctx, d.table.ID, r.Engine.Catalog.Table, d.from, d.before, since)
+		_, err := x.DropSlices(ctx, d.table.ID, tx.runner.Engine.Catalog.Table, d.from, d.before, since)
 		if d.deleted && errors.Is(err, txn.ErrWritten) {
 			return nil // the dropped rows are gone, and the slices stay for the new ones
 		}

@@ -31,65 +31,66 @@ type xidState struct {
 
 // TransactionID is syscat.Session's. The ID is made from a timestamp of the oracle, so it is unique in the
 // cluster and above all IDs that were assigned before, whatever the nodes' clocks say.
-func (r *Runner) TransactionID(ctx context.Context) (id uint64, err error) {
-	if r.isWorker && r.visit.guest.IsLent() {
-		if r.tx.lentXID == 0 {
-			return 0, r.NeedOrigin() // only that node can list it until the transaction ends
+func (tx *Transaction) TransactionID(ctx context.Context) (id uint64, err error) {
+	r := tx.runner
+	if r.Worker.isWorker && r.Worker.visit.guest.IsLent() {
+		if tx.lentXID == 0 {
+			return 0, r.Worker.NeedOrigin() // only that node can list it until the transaction ends
 		}
-		return r.tx.lentXID, nil
+		return tx.lentXID, nil
 	}
-	r.xids.mu.Lock()
-	defer r.xids.mu.Unlock()
-	if r.xids.xid == nil {
-		if r.xids.xid, err = r.Engine.DB.NewXID(ctx); err != nil {
+	tx.xids.mu.Lock()
+	defer tx.xids.mu.Unlock()
+	if tx.xids.xid == nil {
+		if tx.xids.xid, err = r.Engine.DB.NewXID(ctx); err != nil {
 			return 0, err
 		}
 		// The ID is late for the snapshots that have met the transaction's earlier writes.
-		if r.xids.isInFirstWrite && r.xids.placeholder.ReleaseUnseen() {
-			r.xids.placeholder, r.xids.isInFirstWrite = nil, false
+		if tx.xids.isInFirstWrite && tx.xids.placeholder.ReleaseUnseen() {
+			tx.xids.placeholder, tx.xids.isInFirstWrite = nil, false
 		}
 	}
-	return r.xids.xid.ID(), nil
+	return tx.xids.xid.ID(), nil
 }
 
 // noteWriter makes pg_current_snapshot list the transaction if a plan writes. It precedes the plan's calls of nextval.
-func (r *Runner) noteWriter(writes bool) {
-	r.xids.mu.Lock()
-	defer r.xids.mu.Unlock()
-	if r.xids.isInFirstWrite = writes && r.xids.xid == nil && r.xids.placeholder == nil; r.xids.isInFirstWrite {
-		r.xids.placeholder = r.Engine.DB.NewPlaceholder()
+func (tx *Transaction) noteWriter(writes bool) {
+	tx.xids.mu.Lock()
+	defer tx.xids.mu.Unlock()
+	if tx.xids.isInFirstWrite = writes && tx.xids.xid == nil && tx.xids.placeholder == nil; tx.xids.isInFirstWrite {
+		tx.xids.placeholder = tx.runner.Engine.DB.NewPlaceholder()
 	}
 }
 
 // forgetIdleWriter follows a client's statement that might have written. If the transaction has still neither written nor
 // taken a value of a sequence, it must not hold xmin back: a worker may stay in it for long after an empty poll.
-func (r *Runner) forgetIdleWriter() {
-	if r.tx.alone || r.tx.usesSequence || r.tx.catalog != nil || r.tx.txn == nil || r.tx.txn.HasWrites() {
+func (tx *Transaction) forgetIdleWriter() {
+	if tx.alone || tx.usesSequence || tx.catalog != nil || tx.txn == nil || tx.txn.HasWrites() {
 		return
 	}
-	r.xids.mu.Lock()
-	defer r.xids.mu.Unlock()
-	if r.xids.placeholder != nil {
-		r.xids.placeholder.Release()
-		r.xids.placeholder, r.xids.isInFirstWrite = nil, false
+	tx.xids.mu.Lock()
+	defer tx.xids.mu.Unlock()
+	if tx.xids.placeholder != nil {
+		tx.xids.placeholder.Release()
+		tx.xids.placeholder, tx.xids.isInFirstWrite = nil, false
 	}
 }
 
 // AssignedTransactionID is syscat.Session's.
-func (r *Runner) AssignedTransactionID() uint64 {
-	r.xids.mu.Lock()
-	defer r.xids.mu.Unlock()
-	if r.xids.xid == nil {
-		return r.tx.lentXID
+func (tx *Transaction) AssignedTransactionID() uint64 {
+	tx.xids.mu.Lock()
+	defer tx.xids.mu.Unlock()
+	if tx.xids.xid == nil {
+		return tx.lentXID
 	}
-	return r.xids.xid.ID()
+	return tx.xids.xid.ID()
 }
 
 // handOverXID makes the transaction's ID end together with t, or at once if t is nil.
-func (r *Runner) handOverXID(t *txn.Txn) {
-	r.xids.mu.Lock()
-	defer r.xids.mu.Unlock()
-	for _, xid := range [...]*txn.XID{r.xids.xid, r.xids.placeholder} {
+func (tx *Transaction) handOverXID(t *txn.Txn) {
+	tx.xids.mu.Lock()
+	defer tx.xids.mu.Unlock()
+	for _, xid := range [...]*txn.XID{tx.xids.xid, tx.xids.placeholder} {
 		switch {
 		case xid == nil:
 		case t == nil:
@@ -98,19 +99,19 @@ func (r *Runner) handOverXID(t *txn.Txn) {
 			t.Carry(xid)
 		}
 	}
-	r.xids.xid, r.xids.placeholder, r.xids.isInFirstWrite = nil, nil, false
+	tx.xids.xid, tx.xids.placeholder, tx.xids.isInFirstWrite = nil, nil, false
 }
 
 // DescribeSnapshot is syscat.Session's. It asks the other nodes only once for each snapshot.
-func (r *Runner) DescribeSnapshot(ctx context.Context, snapshot txn.StatementSnapshot) (vector.Datum, error) {
+func (tx *Transaction) DescribeSnapshot(ctx context.Context, snapshot txn.StatementSnapshot) (vector.Datum, error) {
 	if snapshot == (txn.StatementSnapshot{}) {
 		return vector.NullDatum, sqlerr.NotSupported("pg_current_snapshot() in this kind of statement")
 	}
-	own := r.AssignedTransactionID()
-	r.xids.mu.Lock()
-	defer r.xids.mu.Unlock()
-	if r.xids.described == snapshot {
-		return r.xids.description, nil
+	own := tx.AssignedTransactionID()
+	tx.xids.mu.Lock()
+	defer tx.xids.mu.Unlock()
+	if tx.xids.described == snapshot {
+		return tx.xids.description, nil
 	}
 	running, next, err := snapshot.RunningXIDs(ctx)
 	if err != nil {
@@ -122,21 +123,21 @@ func (r *Runner) DescribeSnapshot(ctx context.Context, snapshot txn.StatementSna
 			result.Running = append(result.Running, uint64(id))
 		}
 	}
-	r.xids.described, r.xids.description = snapshot, result.Datum()
-	return r.xids.description, nil
+	tx.xids.described, tx.xids.description = snapshot, result.Datum()
+	return tx.xids.description, nil
 }
 
 // ExportSnapshot is syscat.Session's.
-func (r *Runner) ExportSnapshot() (string, error) {
+func (tx *Transaction) ExportSnapshot() (string, error) {
 	switch {
-	case r.tx.txn == nil || r.tx.txn.ReadTS() == 0:
+	case tx.txn == nil || tx.txn.ReadTS() == 0:
 		return "", sqlerr.NotSupported("pg_export_snapshot() in this kind of statement")
-	case !r.tx.asOf.IsZero():
+	case !tx.asOf.IsZero():
 		return "", sqlerr.NotSupported("pg_export_snapshot() with AS OF SYSTEM TIME")
-	case len(r.tx.points) > 0:
+	case len(tx.points) > 0:
 		return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
 	}
-	name, err := r.Engine.ExportSnapshot(r.tx.txn, r.expiryTime())
+	name, err := tx.runner.Engine.ExportSnapshot(tx.txn, tx.expiryTime())
 	if errors.Is(err, txn.ErrTooManyExports) {
 		err = sqlerr.New(sqlerr.ProgramLimitExceeded, "a transaction can export at most %d snapshots", txn.MaxExports)
 	}
@@ -144,14 +145,14 @@ func (r *Runner) ExportSnapshot() (string, error) {
 }
 
 // ReleaseSnapshot is syscat.Session's. It acts only for a client's query that reads no table and is alone in its transaction.
-func (r *Runner) ReleaseSnapshot() {
-	p := r.tx.frame.clientPlan
-	if p == nil || p.Plan == nil || p.Writes || p.Calls || p.Routines || p.Procedure != nil || r.HasOtherStatements() {
+func (tx *Transaction) ReleaseSnapshot() {
+	p := tx.frame.clientPlan
+	if p == nil || p.Plan == nil || p.Writes || p.Calls || p.Routines || p.Procedure != nil || tx.HasOtherStatements() {
 		return
 	}
 	// In a pipeline, further statements may follow unannounced. They must not depend on this snapshot.
-	if r.tx.txn != nil && r.tx.txn.Snapshot() == 0 && countScans(p.Plan) == 0 {
-		r.tx.txn.HoldOnly()
+	if tx.txn != nil && tx.txn.Snapshot() == 0 && countScans(p.Plan) == 0 {
+		tx.txn.HoldOnly()
 	}
 }
 
@@ -177,20 +178,20 @@ func cutExpiry(name string) (snapshot string, expiry time.Time) {
 }
 
 // importSnapshot is SET TRANSACTION SNAPSHOT.
-func (r *Runner) importSnapshot(ctx context.Context, name string) error {
+func (tx *Transaction) importSnapshot(ctx context.Context, name string) error {
 	switch {
-	case r.tx.ran > 0 || len(r.tx.points) > 0 || !r.tx.asOf.IsZero():
+	case tx.ran > 0 || len(tx.points) > 0 || !tx.asOf.IsZero():
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
-	case !r.KeepsSnapshot():
+	case !tx.KeepsSnapshot():
 		return sqlerr.New(sqlerr.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
 	snapshot, expiry := cutExpiry(name)
-	err := r.Txn().ImportSnapshot(ctx, snapshot)
+	err := tx.Txn().ImportSnapshot(ctx, snapshot)
 	if errors.Is(err, txn.ErrNoSnapshot) {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", name)
 	}
 	// The transaction has its snapshot now, so its isolation level can no longer change.
-	r.tx.ran++
-	r.tx.expiry = expiry
-	return r.Translate(err)
+	tx.ran++
+	tx.expiry = expiry
+	return tx.runner.Translate(err)
 }

@@ -9,14 +9,15 @@ import (
 )
 
 // AlterSystem runs ALTER SYSTEM. Unlike in PostgreSQL, the value applies without a reload.
-func (r *Runner) AlterSystem(ctx context.Context, st *ast.AlterSystem) error {
+func (who *Identity) AlterSystem(ctx context.Context, st *ast.AlterSystem) error {
+	r := who.runner
 	if r.Routines.InCall() {
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "ALTER SYSTEM cannot be executed from a function")
 	}
 	if err := r.alone(st); err != nil {
 		return err
 	}
-	switch a, err := r.Authority(); {
+	switch a, err := who.Authority(); {
 	case err != nil:
 		return err
 	case !a.IsSuperuser && st.Set.Name == "":
@@ -24,7 +25,7 @@ func (r *Runner) AlterSystem(ctx context.Context, st *ast.AlterSystem) error {
 	case !a.IsSuperuser:
 		return errMayNotSet(st.Set.Name)
 	}
-	if err := r.storeSystemValue(ctx, st.Set); err != nil {
+	if err := who.storeSystemValue(ctx, st.Set); err != nil {
 		return err
 	}
 	// Every node follows the stored values by itself. Waiting for that lets the client rely on them at once.
@@ -34,15 +35,15 @@ func (r *Runner) AlterSystem(ctx context.Context, st *ast.AlterSystem) error {
 	return nil
 }
 
-func (r *Runner) storeSystemValue(ctx context.Context, st *ast.SetVar) error {
+func (who *Identity) storeSystemValue(ctx context.Context, st *ast.SetVar) error {
 	if st.Default {
-		return r.Engine.SystemSettings.Reset(ctx, st.Name)
+		return who.runner.Engine.SystemSettings.Reset(ctx, st.Name)
 	}
-	text, err := r.SettingText(st)
+	text, err := who.SettingText(st)
 	if err != nil {
 		return err
 	}
-	return r.Engine.SystemSettings.Set(ctx, st.Name, text)
+	return who.runner.Engine.SystemSettings.Set(ctx, st.Name, text)
 }
 
 func (r *Runner) checkLevel(level uint32, feature string) error {

@@ -81,7 +81,7 @@ func appendPartitions(list []target, n physical.Node, m tablelock.Mode) []target
 // lockTargets comes before a plan's snapshot, so that a statement which waits for LOCK TABLE sees what the
 // holder commits. If the holder has changed a table, the snapshot shows that the plan is outdated.
 func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
-	if p.Plan == nil || !p.Writes && p.Locks == "" || p.Explain != nil && !p.Explain.Analyze || r.IsReadOnly() {
+	if p.Plan == nil || !p.Writes && p.Locks == "" || p.Explain != nil && !p.Explain.Analyze || r.Tx.IsReadOnly() {
 		return nil
 	}
 	if err := r.lockRollups(ctx, p); err != nil {
@@ -93,7 +93,7 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 	var err error
 	lock := func(storage schema.TableID, m tablelock.Mode) {
 		if err == nil {
-			if err = r.Txn().LockTable(ctx, storage, m, true); errors.Is(err, txn.ErrTableGone) {
+			if err = r.Tx.Txn().LockTable(ctx, storage, m, true); errors.Is(err, txn.ErrTableGone) {
 				err = nil
 			}
 		}
@@ -105,7 +105,7 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 		}
 		// A value that takes more than a parameter leaves all partitions.
 		x.pruned.EachMatch(&physical.Evaluator{
-			Compute: func(e expr.Expr) (vector.Datum, bool) { return logical.PlainValue(e, r.tx.frame.params) },
+			Compute: func(e expr.Expr) (vector.Datum, bool) { return logical.PlainValue(e, r.Tx.frame.params) },
 			Zone:    func() *time.Location { return r.ValuesNow().Zone },
 		}, func(leaf *physical.PartitionTree) {
 			if leaf.Leaf != partition.None {

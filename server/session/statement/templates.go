@@ -44,7 +44,7 @@ func (t *planTemplates) plan(r *Runner, st *Statement, tree ast.Stmt, key planKe
 		st.treeBytes, bytes = reused.Tree, reused.Plan+constantGrowth*int64(st.End-st.Start)
 	}
 	if t.cache.Bytes() != before {
-		t.charge(&r.plans)
+		t.charge(&r.Plans.cache)
 	}
 	return p, bytes, err
 }

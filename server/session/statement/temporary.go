@@ -14,9 +14,10 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
-// temporary is what a session knows of its temporary objects, which are ordinary ones
-// in a namespace of the session.
-type temporary struct {
+// Temporary is the part of a Runner that owns the session's temporary objects. They are ordinary ones in
+// a namespace of the session.
+type Temporary struct {
+	runner    *Runner
 	namespace string // of the session, whether or not it is there
 	made      bool   // it is there
 	// pending are those with which something happens when a transaction commits; of a
@@ -32,75 +33,61 @@ type pendingTemporary struct {
 // temporaryTimeout bounds the work on temporary objects that no statement waits for.
 const temporaryTimeout = 30 * time.Second
 
-// SearchPath is the list of namespaces for unqualified names: the search path, with the
-// temporary namespace first unless it stands elsewhere. The caller must not change it.
-func (r *Runner) SearchPath() []string {
-	path := r.configuredPath()
-	at := slices.Index(path, "pg_temp")
-	switch {
-	case at < 0 && !r.temporary.made:
-		return path
-	case at < 0:
-		return append([]string{r.temporary.namespace}, path...)
-	case !r.temporary.made:
-		return slices.Delete(slices.Clone(path), at, at+1)
-	}
-	path = slices.Clone(path)
-	path[at] = r.temporary.namespace
-	return path
-}
-
-// temporaryFirst reports whether the search path makes new objects temporary.
-func (r *Runner) temporaryFirst() bool {
-	path := r.configuredPath()
+// isFirst reports whether the search path makes new objects temporary.
+func (tmp *Temporary) isFirst() bool {
+	path := tmp.runner.Identity.configuredPath()
 	return len(path) > 0 && path[0] == "pg_temp"
 }
 
-// TemporaryOptions tells name lookup about the temporary namespace.
-func (r *Runner) TemporaryOptions() resolve.Temporary {
-	return resolve.Temporary{Namespace: r.temporary.namespace, Session: uint64(r.pid), First: r.temporaryFirst()}
+// Options tells name lookup about the temporary namespace.
+func (tmp *Temporary) Options() resolve.Temporary {
+	return resolve.Temporary{Namespace: tmp.namespace, Session: uint64(tmp.runner.pid), First: tmp.isFirst()}
 }
 
-// needTemporary makes the temporary namespace for a statement that may need it.
-func (r *Runner) needTemporary(stmt ast.Stmt) error {
-	if r.temporary.made || !ddl.WantsTemporary(stmt, r.temporaryFirst()) {
+// makeFor makes the temporary namespace for a statement that may need it.
+func (tmp *Temporary) makeFor(stmt ast.Stmt) error {
+	r := tmp.runner
+	if tmp.made || !ddl.WantsTemporary(stmt, tmp.isFirst()) {
 		return nil
 	}
+	// The namespace is made outside the transaction, so no rollback removes it.
 	if err := r.BeginLastingEffect(); err != nil {
 		return err
 	}
 	ctx, cancel := r.DetachedContext(temporaryTimeout)
 	defer cancel()
 	// Process ids are reused, and an earlier session with this one may have failed to drop its tables.
-	if r.Engine.Catalog.View().In(r.databaseID).HoldsTables(r.temporary.namespace) {
-		if err := r.dropTemporaries(ctx, nil); err != nil {
+	if r.Engine.Catalog.View().In(r.databaseID).HoldsTables(tmp.namespace) {
+		if err := tmp.drop(ctx, nil); err != nil {
 			return err
 		}
 	}
-	if err := r.Engine.Catalog.MakeTemporary(ctx, r.databaseID, r.temporary.namespace); err != nil {
+	if err := r.Engine.Catalog.MakeTemporary(ctx, r.databaseID, tmp.namespace); err != nil {
 		return err
 	}
-	r.temporary.made = true
-	return r.RefreshCatalog(ctx)
+	tmp.made = true
+	// A transaction that has run DDL would not see the new namespace otherwise.
+	return r.Tx.RefreshCatalog(ctx)
 }
 
-// madeTemporary notes what a statement has made.
-func (r *Runner) madeTemporary(m *bound.MadeTemporary) {
+// noteMade notes what a statement has made.
+func (tmp *Temporary) noteMade(m *bound.MadeTemporary) {
 	if m == nil || m.Exists {
 		return
 	}
 	if m.OnCommit == ast.DeleteRowsOnCommit || m.OnCommit == ast.DropOnCommit {
-		id := r.View().Relation(r.temporary.namespace, m.Name)
-		r.temporary.pending = append(r.temporary.pending, pendingTemporary{id, m.OnCommit})
+		id := tmp.runner.Tx.View().Relation(tmp.namespace, m.Name)
+		tmp.pending = append(tmp.pending, pendingTemporary{id, m.OnCommit})
 	}
 }
 
-// commitTemporary does what temporary tables have been told to do at a commit.
-func (r *Runner) commitTemporary(ctx context.Context) error {
+// afterCommit does what temporary tables have been told to do at a commit.
+func (tmp *Temporary) afterCommit(ctx context.Context) error {
+	r := tmp.runner
 	var drop []schema.ObjectID
-	keep := r.temporary.pending[:0]
+	keep := tmp.pending[:0]
 	var failed error
-	for _, p := range r.temporary.pending {
+	for _, p := range tmp.pending {
 		switch t := r.Engine.Catalog.View().TableByID(schema.TableID(p.id)); {
 		case t == nil: // dropped, or not a table
 		case p.onCommit == ast.DropOnCommit:
@@ -114,25 +101,26 @@ func (r *Runner) commitTemporary(ctx context.Context) error {
 			}
 		}
 	}
-	r.temporary.pending = keep
-	if err := r.dropTemporary(ctx, drop); err != nil {
+	tmp.pending = keep
+	if err := tmp.dropListed(ctx, drop); err != nil {
 		failed = err
 	}
 	return failed
 }
 
-func (r *Runner) dropTemporary(ctx context.Context, ids []schema.ObjectID) error {
+func (tmp *Temporary) dropListed(ctx context.Context, ids []schema.ObjectID) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	return r.dropTemporaries(ctx, func(id schema.ObjectID) bool { return slices.Contains(ids, id) })
+	return tmp.drop(ctx, func(id schema.ObjectID) bool { return slices.Contains(ids, id) })
 }
 
-// dropTemporaries drops temporary objects and their rows; all, and the namespace, when
+// drop drops temporary objects and their rows; all, and the namespace, when
 // which is nil.
-func (r *Runner) dropTemporaries(ctx context.Context, which func(schema.ObjectID) bool) error {
+func (tmp *Temporary) drop(ctx context.Context, which func(schema.ObjectID) bool) error {
+	r := tmp.runner
 	before := r.Engine.Catalog.View().In(r.databaseID)
-	tables, err := r.Engine.Catalog.DropTemporary(ctx, r.databaseID, r.temporary.namespace, which)
+	tables, err := r.Engine.Catalog.DropTemporary(ctx, r.databaseID, tmp.namespace, which)
 	if err != nil {
 		return err
 	}
@@ -149,35 +137,35 @@ func (r *Runner) dropTemporaries(ctx context.Context, which func(schema.ObjectID
 	return nil
 }
 
-// discardAllTemporary drops all temporary objects of the session.
-func (r *Runner) discardAllTemporary(ctx context.Context) error {
-	if !r.temporary.made {
+// discardAll drops all temporary objects of the session.
+func (tmp *Temporary) discardAll(ctx context.Context) error {
+	if !tmp.made {
 		return nil
 	}
-	if err := r.dropTemporaries(ctx, nil); err != nil {
+	if err := tmp.drop(ctx, nil); err != nil {
 		return err
 	}
-	r.temporary.made, r.temporary.pending = false, nil
+	tmp.made, tmp.pending = false, nil
 	return nil
 }
 
-// DiscardTemporary is DISCARD TEMP.
-func (r *Runner) DiscardTemporary(ctx context.Context) error {
-	if r.tx.status == Block && r.temporary.made {
+// Discard is DISCARD TEMP.
+func (tmp *Temporary) Discard(ctx context.Context) error {
+	if tmp.runner.Tx.status == Block && tmp.made {
 		return sqlerr.NotSupported("DISCARD TEMP inside a transaction block")
 	}
-	return r.discardAllTemporary(ctx)
+	return tmp.discardAll(ctx)
 }
 
-// TemporaryNamespace returns the name of the session's temporary namespace, which need not exist.
-func (r *Runner) TemporaryNamespace() string { return r.temporary.namespace }
+// Namespace returns the name of the session's temporary namespace, which need not exist.
+func (tmp *Temporary) Namespace() string { return tmp.namespace }
 
-// closeTemporary is discardAllTemporary at the end of the session; what it cannot drop
+// close is discardAll at the end of the session; what it cannot drop
 // goes at the next start of the node.
-func (r *Runner) closeTemporary() {
-	ctx, cancel := r.DetachedContext(temporaryTimeout)
+func (tmp *Temporary) close() {
+	ctx, cancel := tmp.runner.DetachedContext(temporaryTimeout)
 	defer cancel()
-	if err := r.discardAllTemporary(ctx); err != nil {
-		r.Engine.Logger.Warn("failed to drop temporary tables; the next start will drop them", slog.Any("namespace", r.temporary.namespace), slog.Any("error", err))
+	if err := tmp.discardAll(ctx); err != nil {
+		tmp.runner.Engine.Logger.Warn("failed to drop temporary tables; the next start will drop them", slog.Any("namespace", tmp.namespace), slog.Any("error", err))
 	}
 }

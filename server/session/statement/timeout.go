@@ -28,23 +28,23 @@ func (r *Runner) WithStatementTimeout(ctx context.Context) (context.Context, Tim
 
 // watchTransactionTime starts or stops the timer of transaction_timeout, as the setting now asks. The timer
 // ends the session wherever it is: in a statement, or waiting for a client that neither sends nor reads.
-func (r *Runner) watchTransactionTime() {
-	switch timeout := r.Vars.Values().TransactionTimeout; {
+func (tx *Transaction) watchTransactionTime() {
+	switch timeout := tx.runner.Vars.Values().TransactionTimeout; {
 	case timeout == 0:
-		r.tx.stopTimeout()
-	case r.tx.timeout == nil && r.tx.status != NoTransaction:
+		tx.stopTimeout()
+	case tx.timeout == nil && tx.status != NoTransaction:
 		// As in PostgreSQL, the time counts from when the timeout was turned on, and another value does not move it.
-		terminate := r.terminate
-		r.tx.timeout = time.AfterFunc(timeout, func() {
+		terminate := tx.runner.terminate
+		tx.timeout = time.AfterFunc(timeout, func() {
 			terminate(sqlerr.New(sqlerr.TransactionTimeout, "terminating connection due to transaction timeout"))
 		})
 	}
 }
 
-// SuspendTransactionTimeout turns transaction_timeout off until the running statement ends.
-func (r *Runner) SuspendTransactionTimeout() { r.tx.stopTimeout() }
+// SuspendTimeout turns transaction_timeout off until the running statement ends.
+func (tx *Transaction) SuspendTimeout() { tx.stopTimeout() }
 
-func (t *transaction) stopTimeout() {
+func (t *txState) stopTimeout() {
 	if t.timeout != nil {
 		t.timeout.Stop()
 		t.timeout = nil

@@ -20,29 +20,30 @@ func TestTransactionTimeout(t *testing.T) {
 			Engine: &Engine{Clock: time.Now}, Vars: settings.NewRegistry("test", 1).NewVariables(),
 			terminate: func(*sqlerr.Error) { ends.Add(1) },
 		}
+		r.linkParts()
 		setAfterAMinute := func(timeout string) {
 			time.Sleep(time.Minute)
 			require.NoError(t, r.Vars.Set(settings.Session, "transaction_timeout", timeout))
-			r.watchTransactionTime()
+			r.Tx.watchTransactionTime()
 		}
 		requireEndAfter := func(d time.Duration) {
 			time.Sleep(d - time.Second)
 			require.Zero(t, ends.Load())
 			time.Sleep(2 * time.Second)
 			require.EqualValues(t, 1, ends.Swap(0))
-			r.tx = transaction{}
+			r.Tx.txState = txState{}
 		}
-		r.BeginImplicit()
+		r.Tx.BeginImplicit()
 		setAfterAMinute("5min")
 		setAfterAMinute("1h")
 		requireEndAfter(4 * time.Minute)
 
-		r.BeginImplicit()
+		r.Tx.BeginImplicit()
 		setAfterAMinute("0")
 		setAfterAMinute("2h")
 		requireEndAfter(2 * time.Hour)
 
-		r.BeginImplicit()
+		r.Tx.BeginImplicit()
 		setAfterAMinute("1h")
 		requireEndAfter(119 * time.Minute)
 	})

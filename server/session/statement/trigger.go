@@ -16,7 +16,7 @@ type triggerSession struct{ runner *Runner }
 
 var _ trigger.Session = triggerSession{}
 
-func (t triggerSession) View() *catalog.View { return t.runner.View() }
+func (t triggerSession) View() *catalog.View { return t.runner.Tx.View() }
 func (t triggerSession) IsReplica() bool     { return t.runner.Vars.Values().ReplicaRole }
 func (t triggerSession) MemoryLimit() int64  { return t.runner.Vars.Values().MaxQueryMemory }
 
@@ -32,23 +32,23 @@ func (t triggerSession) CheckMayDefer() error {
 }
 
 // TriggerDepth implements syscat.Session.
-func (r *Runner) TriggerDepth() int { return r.triggers.Depth() }
+func (r *Runner) TriggerDepth() int { return r.Tx.triggers.Depth() }
 
 // SetConstraints runs SET CONSTRAINTS, which names foreign keys and constraint triggers.
-func (r *Runner) SetConstraints(ctx context.Context, st *ast.SetConstraints) error {
+func (tx *Transaction) SetConstraints(ctx context.Context, st *ast.SetConstraints) error {
 	if len(st.Names) == 0 {
-		r.triggers.SetAllModes(st.Deferred)
+		tx.triggers.SetAllModes(st.Deferred)
 	}
 	for _, n := range st.Names {
-		for _, t := range r.View().Tables() {
+		for _, t := range tx.View().Tables() {
 			g := schema.TriggerNamed(t.Triggers, n.Parts[len(n.Parts)-1])
 			if g != nil && g.Deferrable && (len(n.Parts) == 1 || t.Namespace == n.Parts[len(n.Parts)-2]) {
-				r.triggers.SetMode(t.ID, g, st.Deferred)
+				tx.triggers.SetMode(t.ID, g, st.Deferred)
 			}
 		}
 	}
-	if err := r.foreign.SetConstraints(ctx, st); err != nil { // it also refuses unknown names
+	if err := tx.foreign.SetConstraints(ctx, st); err != nil { // it also refuses unknown names
 		return err
 	}
-	return r.triggers.FireDeferred(ctx, false)
+	return tx.triggers.FireDeferred(ctx, false)
 }

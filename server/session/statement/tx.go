@@ -37,8 +37,21 @@ const (
 	Failed               // a block in which a statement has failed
 )
 
-// transaction is the session's current transaction. The zero value is none.
-type transaction struct {
+// Transaction is the part of a Runner that begins and ends the session's transactions, one after another. It owns
+// all that a commit publishes or a rollback undoes: rows, changes of the catalog, savepoints and deferred checks.
+type Transaction struct {
+	runner *Runner
+	// txState is replaced as a whole when a transaction begins or ends. The other fields outlast it.
+	txState
+	xids     xidState
+	foreign  *foreignkey.Enforcer
+	triggers *trigger.Queue
+	// afterCatalogCommit, unless nil, follows the next commit that changes the catalog.
+	afterCatalogCommit func()
+}
+
+// txState is the state of one transaction. The zero value is none.
+type txState struct {
 	status Status
 	// txn is nil until a statement needs data.
 	txn *txn.Txn
@@ -129,24 +142,24 @@ type savepoint struct {
 	charged int64
 }
 
-func (t *transaction) isolationName(r *Runner) string {
+func (tx *Transaction) isolationName() string {
 	switch {
-	case !t.asOf.IsZero():
+	case !tx.asOf.IsZero():
 		return "repeatable read"
-	case t.status != NoTransaction:
-		return t.isolation
+	case tx.status != NoTransaction:
+		return tx.isolation
 	}
-	return r.Vars.Values().DefaultIsolation
+	return tx.runner.Vars.Values().DefaultIsolation
 }
 
 // KeepsSnapshot reports whether all statements of the transaction read the same snapshot.
-func (t *transaction) keepsSnapshot(r *Runner) bool {
-	name := t.isolationName(r)
+func (tx *Transaction) KeepsSnapshot() bool {
+	name := tx.isolationName()
 	return name == "repeatable read" || name == "serializable"
 }
 
 // now is what now() gives.
-func (t *transaction) now() time.Time {
+func (t *txState) now() time.Time {
 	if !t.asOf.IsZero() {
 		return t.asOf
 	}
@@ -155,44 +168,48 @@ func (t *transaction) now() time.Time {
 
 // statementTime is what statement_timestamp() gives: the start of the transaction, as long as the
 // client has sent nothing since.
-func (r *Runner) statementTime() time.Time {
-	if r.tx.status == Implicit && (r.tx.statements == 1 || r.several) {
-		return r.tx.start
+func (tx *Transaction) statementTime() time.Time {
+	r := tx.runner
+	if tx.status == Implicit && (tx.statements == 1 || r.several) {
+		return tx.start
 	}
-	return r.Engine.Clock().Add(r.clockOffset)
+	return r.Engine.Clock().Add(r.Worker.clockOffset)
 }
 
-func (t *transaction) isReadOnly(r *Runner) bool {
+// IsReadOnly reports whether the transaction must not write.
+func (tx *Transaction) IsReadOnly() bool {
 	switch {
-	case !t.asOf.IsZero():
+	case !tx.asOf.IsZero():
 		return true
-	case t.status != NoTransaction:
-		return t.readOnly
+	case tx.status != NoTransaction:
+		return tx.readOnly
 	}
-	return r.Vars.Values().DefaultReadOnly
+	return tx.runner.Vars.Values().DefaultReadOnly
 }
 
-func (t *transaction) isDeferrable(r *Runner) bool {
-	if t.status != NoTransaction {
-		return t.deferrable
+func (tx *Transaction) isDeferrable() bool {
+	if tx.status != NoTransaction {
+		return tx.deferrable
 	}
-	return r.Vars.Values().DefaultDeferrable
+	return tx.runner.Vars.Values().DefaultDeferrable
 }
 
 // BeginImplicit opens an implicit transaction when there is none.
-func (r *Runner) BeginImplicit() {
-	if r.tx.status == NoTransaction {
-		r.tx = transaction{
-			status: Implicit, start: r.Engine.Clock().Add(r.clockOffset), saved: r.Vars.Save(),
-			isolation: r.tx.isolationName(r), readOnly: r.IsReadOnly(), deferrable: r.tx.isDeferrable(r),
+func (tx *Transaction) BeginImplicit() {
+	r := tx.runner
+	if tx.status == NoTransaction {
+		// No transaction is open yet, so the three modes come from the defaults of the session.
+		tx.txState = txState{
+			status: Implicit, start: r.Engine.Clock().Add(r.Worker.clockOffset), saved: r.Vars.Save(),
+			isolation: tx.isolationName(), readOnly: tx.IsReadOnly(), deferrable: tx.isDeferrable(),
 		}
-		r.watchTransactionTime()
+		tx.watchTransactionTime()
 	}
 }
 
-// isolation returns the current isolation level in the storage layer's terms.
-func (r *Runner) isolation() txn.Isolation {
-	switch r.tx.isolationName(r) {
+// storageIsolation returns the current isolation level in the storage layer's terms.
+func (tx *Transaction) storageIsolation() txn.Isolation {
+	switch tx.isolationName() {
 	case "repeatable read":
 		return txn.RepeatableRead
 	case "serializable":
@@ -203,58 +220,62 @@ func (r *Runner) isolation() txn.Isolation {
 
 // Txn returns the transaction of the storage layer, which locks as the current
 // statement has to.
-func (r *Runner) Txn() *txn.Txn {
+func (tx *Transaction) Txn() *txn.Txn {
+	r := tx.runner
 	switch {
-	case r.tx.txn != nil:
-	case r.isWorker:
-		r.tx.txn = r.visit.guest.Begin(r.isolation())
+	case tx.txn != nil:
+	case r.Worker.isWorker:
+		tx.txn = r.Worker.visit.guest.Begin(tx.storageIsolation())
 	default:
-		r.tx.txn = r.Engine.DB.Begin(r.isolation())
+		tx.txn = r.Engine.DB.Begin(tx.storageIsolation())
 	}
+	// Settings and the mode may differ for each statement, so every call renews them.
 	m := chooseMode(r.txFacts())
-	r.tx.txn.Locking = txn.Locking{
+	tx.txn.Locking = txn.Locking{
 		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout, DeadlockTimeout: r.Vars.Values().DeadlockTimeout,
-		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys, Reliance: r.deferral.reliance,
+		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys, Reliance: r.Confirmation.deferral.reliance,
 	}
-	if r.tx.txn.Bypass, r.tx.txn.IsExempt = r.bypass(), nil; r.Vars.Values().IsRestore {
-		r.tx.txn.IsExempt = r.mayExceedQuota
+	if tx.txn.Bypass, tx.txn.IsExempt = r.bypass(), nil; r.Vars.Values().IsRestore {
+		tx.txn.IsExempt = r.mayExceedQuota
 	}
-	return r.tx.txn
+	return tx.txn
 }
 
 // TxnAtSnapshot returns the transaction of the storage layer, at a snapshot for the next
 // statement.
-func (r *Runner) TxnAtSnapshot(ctx context.Context) (*txn.Txn, error) {
-	t := r.Txn()
-	if r.tx.frame.hasSnapshot {
-		r.tx.frame.hasSnapshot = false
+func (tx *Transaction) TxnAtSnapshot(ctx context.Context) (*txn.Txn, error) {
+	t := tx.Txn()
+	// Planning has taken this snapshot already. It serves only once.
+	if tx.frame.hasSnapshot {
+		tx.frame.hasSnapshot = false
 		return t, nil
 	}
-	return t, r.nextStatement(ctx, t)
+	return t, tx.nextStatement(ctx, t)
 }
 
 // take takes the snapshot of the next statement and reports whether its plan still
 // holds: rows that have been committed with a change of the catalog are not to be read
 // without it.
-func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
-	err := r.takeSnapshot(ctx, p)
-	view := r.Engine.Catalog.View()
-	r.tx.frame.hasSnapshot = err == nil && view.DefinitionsRev() == p.definitions
-	if r.tx.frame.hasSnapshot {
-		r.tx.frame.shown = view.In(r.databaseID)
+func (tx *Transaction) take(ctx context.Context, p *Plan) (bool, error) {
+	err := tx.takeSnapshot(ctx, p)
+	view := tx.runner.Engine.Catalog.View()
+	tx.frame.hasSnapshot = err == nil && view.DefinitionsRev() == p.definitions
+	if tx.frame.hasSnapshot {
+		tx.frame.shown = view.In(tx.runner.databaseID)
 	}
-	return r.tx.frame.hasSnapshot, err
+	return tx.frame.hasSnapshot, err
 }
 
 // takeSnapshot takes the snapshot of a plan from the source that its mode names.
-func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
+func (tx *Transaction) takeSnapshot(ctx context.Context, p *Plan) (err error) {
+	r := tx.runner
 	if err := r.lockTargets(ctx, p); err != nil {
 		return err
 	}
 	if err := r.admitLease(ctx, p); err != nil {
 		return err
 	}
-	t, f := r.Txn(), &r.tx.frame
+	t, f := tx.Txn(), &tx.frame
 	f.checksAtCommit = false
 	// The first two cases are those of a transaction without earlier statements, and so without cursors.
 	switch r.modeOf(p, 0).snapshot {
@@ -263,29 +284,31 @@ func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 	case provisionalSnapshot:
 		err = t.BeginProvisional(ctx, p.definitions, p.provisional.FootprintOf(f.params))
 		// A violation makes the statement run twice, and only a provisional one keeps its values of nextval.
-		f.checksAtCommit = p.provisional.Referring != nil && (t.IsProvisional() || !p.provisional.CallsNextval) && r.isolation() == txn.ReadCommitted
-		r.tx.hasLateWrites = r.tx.hasLateWrites || f.checksAtCommit
+		f.checksAtCommit = p.provisional.Referring != nil && (t.IsProvisional() || !p.provisional.CallsNextval) && tx.storageIsolation() == txn.ReadCommitted
+		tx.hasLateWrites = tx.hasLateWrites || f.checksAtCommit
 	case newSnapshot:
-		return r.nextStatement(ctx, t)
+		return tx.nextStatement(ctx, t)
 	}
-	r.advanceExpiry()
+	tx.advanceExpiry()
 	return err
 }
 
 // EndImplicit commits the implicit transaction when the client has no more statements for it, or rolls it
 // back if one of them has failed.
-func (r *Runner) EndImplicit(ctx context.Context, failed bool) (err error) {
+func (tx *Transaction) EndImplicit(ctx context.Context, failed bool) (err error) {
+	r := tx.runner
 	defer r.idle()
-	r.due, r.described = time.Time{}, 0
-	if !failed && r.tx.status == Implicit {
-		err = r.Commit(ctx)
+	r.due, r.Description.revision = time.Time{}, 0
+	if !failed && tx.status == Implicit {
+		err = tx.Commit(ctx)
 	}
-	err = r.Settle(err)
+	// The replies must be confirmed before the client sees them, even if nothing was committed.
+	err = r.Confirmation.Settle(err)
 	r.countError(err)
 	switch {
 	case !failed && err == nil:
-	case r.tx.status == Implicit:
-		r.rollback()
+	case tx.status == Implicit:
+		tx.rollback()
 	default:
 		r.failed() // the session may not have seen the message
 	}
@@ -293,14 +316,16 @@ func (r *Runner) EndImplicit(ctx context.Context, failed bool) (err error) {
 }
 
 // Commit commits what is open; after an error it is rolled back.
-func (r *Runner) Commit(ctx context.Context) error {
-	err := r.triggers.FireDeferred(ctx, true) // first, because their functions may change s.tx
+func (tx *Transaction) Commit(ctx context.Context) error {
+	r := tx.runner
+	err := tx.triggers.FireDeferred(ctx, true) // first, because their functions may change s.tx
 	if err == nil {
 		err = r.confirmClaims(ctx)
 	}
-	t := r.tx
+	// The steps after the commit need this copy, because the state is reset before them.
+	t := tx.txState
 	if err == nil {
-		err = r.foreign.CheckAtCommit(ctx)
+		err = tx.foreign.CheckAtCommit(ctx)
 	}
 	if err == nil {
 		err = r.host.FinishHeld(ctx)
@@ -308,95 +333,101 @@ func (r *Runner) Commit(ctx context.Context) error {
 	if err == nil {
 		err = r.lockValidated(ctx, nil)
 	}
-	if err == nil && r.isWorker {
-		err = r.prepareReply(ctx)
+	if err == nil && r.Worker.isWorker {
+		err = r.Worker.prepareReply(ctx)
 	}
-	if err == nil && r.tx.txn == nil {
-		err = r.Confirm() // otherwise the commit of the rows does that
+	if err == nil && tx.txn == nil {
+		err = r.Confirmation.Confirm() // otherwise the commit of the rows does that
 	}
 	if err != nil {
-		r.rollback()
+		tx.rollback()
 		return r.Translate(err)
 	}
 	r.host.ClosePortalsSince(0)
-	r.foreign.EndTransaction()
-	r.triggers.EndTransaction()
+	tx.foreign.EndTransaction()
+	tx.triggers.EndTransaction()
+	// The slices go only after the commit, and their tables must stay locked until then.
 	if len(t.drops) > 0 {
-		t.txn.KeepTables(r.locksForDrops())
+		t.txn.KeepTables(tx.locksForDrops())
 		defer func() { _ = t.txn.ReleaseTables() }() // removeDropped reports the error
 	}
-	if err := r.commitAndNotify(ctx, t.txn, t.catalog); err != nil {
-		r.rollback()
+	if err := tx.commitAndNotify(ctx, t.txn, t.catalog); err != nil {
+		tx.rollback()
 		return r.Translate(err)
 	}
 	r.isCommitted = true
-	if r.deferral.reliance != nil {
-		r.setDeferral(deferral{}, nil) // the commit has confirmed it
+	if r.Confirmation.deferral.reliance != nil {
+		r.Confirmation.setDeferral(deferral{}, nil) // the commit has confirmed it
 	}
-	r.publishSamples(ctx, t.samples)
+	tx.publishSamples(ctx, t.samples)
 	r.Recorder.CountCommit()
 	r.memory.endTransaction()
 	r.Vars.EndTransaction()
-	r.tx.stopTimeout()
-	r.tx = transaction{}
-	if t.status == Block || t.wrote || len(r.temporary.pending) > 0 {
-		if err := r.commitTemporary(ctx); err != nil {
+	tx.stopTimeout()
+	tx.txState = txState{}
+	// The commit stands whatever happens here, so a failure is only logged.
+	if t.status == Block || t.wrote || len(r.Temporary.pending) > 0 {
+		if err := r.Temporary.afterCommit(ctx); err != nil {
 			r.Engine.Logger.Warn("failed to empty temporary tables after a commit", slog.Any("error", err))
 		}
 	}
-	return r.removeDropped(ctx, &t)
+	return tx.removeDropped(ctx, &t)
 }
 
 // abandon gives up the data of a transaction that has failed, back to its newest
 // savepoint, and the locks with it; a block stays open for ROLLBACK.
-func (r *Runner) abandon() {
-	n := len(r.tx.points)
+func (tx *Transaction) abandon() {
+	r := tx.runner
+	n := len(tx.points)
 	if n == 0 {
 		r.host.ClosePortalsSince(0)
-		r.release()
+		tx.release()
 		return
 	}
-	r.tx.readOnly = r.tx.points[n-1].readOnly
-	r.host.ClosePortalsSince(r.tx.points[n-1].statement)
-	if err := r.tx.txn.RollbackTo(r.tx.points[n-1].mark); err != nil {
+	tx.readOnly = tx.points[n-1].readOnly
+	r.host.ClosePortalsSince(tx.points[n-1].statement)
+	if err := tx.txn.RollbackTo(tx.points[n-1].mark); err != nil {
 		r.Engine.Logger.Warn("failed to roll back to a savepoint", slog.Any("error", err))
 	}
 }
 
 // rollback undoes what is open, settings too.
-func (r *Runner) rollback() {
-	if r.tx.status != NoTransaction {
-		r.Recorder.CountRollback()
-		if r.tx.isAudited {
-			r.Audit.RolledBack()
+func (tx *Transaction) rollback() {
+	if tx.status != NoTransaction {
+		tx.runner.Recorder.CountRollback()
+		if tx.isAudited {
+			tx.runner.Audit.RolledBack()
 		}
-		r.discardTransaction()
+		tx.discard()
 	}
 }
 
-// discardTransaction is rollback without counting it.
-func (r *Runner) discardTransaction() {
-	if r.tx.status == NoTransaction {
+// discard is rollback without counting it.
+func (tx *Transaction) discard() {
+	r := tx.runner
+	if tx.status == NoTransaction {
 		return
 	}
 	r.host.ClosePortalsSince(0)
-	r.foreign.EndTransaction()
-	r.triggers.EndTransaction()
+	tx.foreign.EndTransaction()
+	tx.triggers.EndTransaction()
 	r.Notifications.RollbackTo(notify.Mark{})
-	r.release()
-	r.Vars.Restore(r.tx.saved)
-	r.tx.stopTimeout()
-	r.tx = transaction{}
+	tx.release()
+	r.Vars.Restore(tx.saved)
+	tx.stopTimeout()
+	tx.txState = txState{}
 }
 
 // release rolls back what the transaction has changed. Its client may be gone, so it has
 // a context of its own.
-func (r *Runner) release() {
-	t, c := r.tx.txn, r.tx.catalog
+func (tx *Transaction) release() {
+	r := tx.runner
+	t, c := tx.txn, tx.catalog
 	r.memory.endTransaction()
-	r.handOverXID(nil)
-	r.tx.txn, r.tx.catalog, r.tx.frame.hasSnapshot, r.tx.behind = nil, nil, false, false
-	r.tx.first = firstCatalog{}
+	// Nothing of the transaction will become visible, so its ID need not wait for the rollback.
+	tx.handOverXID(nil)
+	tx.txn, tx.catalog, tx.frame.hasSnapshot, tx.behind = nil, nil, false, false
+	tx.first = firstCatalog{}
 	if t != nil {
 		ctx, cancel := r.DetachedContext(10 * time.Second)
 		defer cancel()
@@ -404,86 +435,89 @@ func (r *Runner) release() {
 			r.Engine.Logger.Warn("failed to roll back a transaction", slog.Any("error", err))
 		}
 	}
-	r.giveUp(c)
-	r.unlockNames()
+	tx.giveUp(c)
+	tx.unlockNames()
 }
 
 // newSavepoint returns the present state of the transaction, except for the mark in its rows. It
 // serves SAVEPOINT, exception handlers, and the restart of a statement that calls functions.
-func (r *Runner) newSavepoint() savepoint {
+func (tx *Transaction) newSavepoint() savepoint {
+	r := tx.runner
 	p := savepoint{
-		saved: r.Vars.Save(), keys: r.foreign.Save(), events: r.triggers.Save(), notify: r.Notifications.Mark(), statement: r.tx.statements,
-		readOnly: r.tx.readOnly, drops: slices.Clone(r.tx.drops), cursors: r.host.DeclaredCursors(), definitions: r.memory.definitions,
-		samples: r.tx.samples, endings: r.tx.endings,
+		saved: r.Vars.Save(), keys: tx.foreign.Save(), events: tx.triggers.Save(), notify: r.Notifications.Mark(), statement: tx.statements,
+		readOnly: tx.readOnly, drops: slices.Clone(tx.drops), cursors: r.host.DeclaredCursors(), definitions: r.memory.definitions,
+		samples: tx.samples, endings: tx.endings,
 	}
-	if r.tx.catalog != nil {
-		p.catalog = r.tx.catalog.Point
+	if tx.catalog != nil {
+		p.catalog = tx.catalog.Point
 	}
 	return p
 }
 
 // undoSince returns to a savepoint in everything but rows and locks. It reports whether that has
 // changed the catalog.
-func (r *Runner) undoSince(p *savepoint) (catalogChanged bool) {
-	if r.tx.catalog != nil {
+func (tx *Transaction) undoSince(p *savepoint) (catalogChanged bool) {
+	r := tx.runner
+	if tx.catalog != nil {
 		point := p.catalog
 		if point == (catalog.Point{}) { // the transaction had not changed the catalog yet
 			point = r.Engine.Catalog.BeginIn(r.databaseID).Point
 		}
-		catalogChanged = r.tx.catalog.Rewind(point)
+		catalogChanged = tx.catalog.Rewind(point)
 		r.memory.revert(&r.memory.definitions, p.definitions)
 	}
 	r.host.CloseDeclaredAfter(p.cursors)
 	r.Vars.Restore(p.saved)
-	r.foreign.Restore(p.keys)
-	r.triggers.Restore(p.events)
-	r.tx.drops, r.tx.samples, r.tx.endings = slices.Clone(p.drops), p.samples, p.endings
+	tx.foreign.Restore(p.keys)
+	tx.triggers.Restore(p.events)
+	tx.drops, tx.samples, tx.endings = slices.Clone(p.drops), p.samples, p.endings
 	r.Notifications.RollbackTo(p.notify)
 	return catalogChanged
 }
 
 // CommitIfLast commits an implicit transaction whose last statement has succeeded.
-func (r *Runner) CommitIfLast(ctx context.Context, isLast bool) error {
-	if !isLast || r.tx.status != Implicit {
+func (tx *Transaction) CommitIfLast(ctx context.Context, isLast bool) error {
+	if !isLast || tx.status != Implicit {
 		return nil
 	}
-	return r.Commit(ctx)
+	return tx.Commit(ctx)
 }
 
 // commitAndNotify is commitRows together with the transaction's LISTEN, UNLISTEN and NOTIFY.
-func (r *Runner) commitAndNotify(ctx context.Context, t *txn.Txn, c *catalog.Tx) error {
+func (tx *Transaction) commitAndNotify(ctx context.Context, t *txn.Txn, c *catalog.Tx) error {
 	// Until commitRows is called, a failure leaves the rows and the catalog to the rollback.
 	commit := func() error {
-		r.tx.txn, r.tx.catalog = nil, nil
-		r.handOverXID(t)
-		defer r.unlockNames()
-		return r.commitRows(ctx, t, c)
+		tx.txn, tx.catalog = nil, nil
+		tx.handOverXID(t)
+		defer tx.unlockNames()
+		return tx.commitRows(ctx, t, c)
 	}
-	if !r.Notifications.Pending() {
+	if !tx.runner.Notifications.Pending() {
 		return commit()
 	}
-	return r.Notifications.Commit(ctx, func() (ambiguous bool, err error) {
+	return tx.runner.Notifications.Commit(ctx, func() (ambiguous bool, err error) {
 		err = commit()
+		// After these errors the rows may be committed all the same.
 		return errors.Is(err, txn.ErrUnknown) || errors.Is(err, replica.ErrUnknown) || errors.Is(err, etcd.ErrUncertain), err
 	})
 }
 
 // nextStatement begins one in t. Cursors that have yet to begin a scan take their rows before.
-func (r *Runner) nextStatement(ctx context.Context, t *txn.Txn) error {
-	if err := r.host.FinishScans(ctx); err != nil {
+func (tx *Transaction) nextStatement(ctx context.Context, t *txn.Txn) error {
+	if err := tx.runner.host.FinishScans(ctx); err != nil {
 		return err
 	}
 	err := t.Statement(ctx)
-	r.advanceExpiry()
+	tx.advanceExpiry()
 	return err
 }
 
 // CommitPiece commits what an autocommit statement has written so far, and continues it in a new transaction.
-func (r *Runner) CommitPiece(ctx context.Context) error {
-	if err := r.Commit(ctx); err != nil {
+func (tx *Transaction) CommitPiece(ctx context.Context) error {
+	if err := tx.Commit(ctx); err != nil {
 		return err
 	}
-	r.BeginImplicit()
-	r.tx.statements, r.tx.alone = 1, true
+	tx.BeginImplicit()
+	tx.statements, tx.alone = 1, true
 	return nil
 }

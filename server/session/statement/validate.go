@@ -36,9 +36,9 @@ func (r *Runner) planValidation(ctx context.Context, st *Statement) (*Plan, erro
 	if err != nil {
 		return nil, err
 	}
-	r.tx.frame.isValidated = checked != nil && r.tx.status == Block
+	r.Tx.frame.isValidated = checked != nil && r.Tx.status == Block
 	p, err := r.PlanAtSnapshot(ctx, st)
-	if r.tx.frame.isValidated = false; err != nil {
+	if r.Tx.frame.isValidated = false; err != nil {
 		return nil, err
 	}
 	change, ok := p.Plan.(*physical.Change)
@@ -55,14 +55,14 @@ func (r *Runner) planValidation(ctx context.Context, st *Statement) (*Plan, erro
 // lockValidated takes the locks that VALIDATE CONSTRAINT has put off: all of them if p is nil, and else those of the
 // tables that p uses. Without the lock, package txn would take their descriptors for those that other nodes know.
 func (r *Runner) lockValidated(ctx context.Context, p *Plan) error {
-	for i, id := range r.tx.validated {
-		uses := func(a *privilege.Access) bool { return storedAmong(r.View(), a, r.tx.validated[i:i+1]) != nil }
+	for i, id := range r.Tx.validated {
+		uses := func(a *privilege.Access) bool { return storedAmong(r.Tx.View(), a, r.Tx.validated[i:i+1]) != nil }
 		// A rollback to a savepoint may have undone the change.
-		own, committed := r.View().Stored(id), r.Engine.Catalog.View().Stored(id)
+		own, committed := r.Tx.View().Stored(id), r.Engine.Catalog.View().Stored(id)
 		if own == nil || committed == nil || own.Version <= committed.Version || p != nil && !slices.ContainsFunc(p.Access, uses) {
 			continue
 		}
-		t := r.Txn()
+		t := r.Tx.Txn()
 		t.DeadlockTimeout = tablelock.YieldTime / 10 // each single wait is shorter than the usual timeout
 		if err := t.ChangeTableYielding(ctx, id, modeFor(own, tablelock.Redefine)); err != nil {
 			return err
@@ -75,7 +75,7 @@ func (r *Runner) lockValidated(ctx context.Context, p *Plan) error {
 // have to be made under the exclusive lock.
 func (r *Runner) validateBesideWriters(ctx context.Context, st *Statement) (checked []tableVersion, failure error) {
 	for try := 0; ; try++ {
-		p, err := r.PlanWithoutLocks(ctx, st)
+		p, err := r.Plans.PlanWithoutLocks(ctx, st)
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +86,7 @@ func (r *Runner) validateBesideWriters(ctx context.Context, st *Statement) (chec
 		tables := r.validatedTables(p)
 		if slices.Equal(tables, checked) {
 			// Expired rows and those of dropped slices may violate a constraint. Only the exclusive lock removes them.
-			if failure != nil && (len(r.tablesToPurge(p)) > 0 || slices.ContainsFunc(ChangedStorages(change, r.View()), r.Engine.DB.Retention.HasExpired)) {
+			if failure != nil && (len(r.tablesToPurge(p)) > 0 || slices.ContainsFunc(ChangedStorages(change, r.Tx.View()), r.Engine.DB.Retention.HasExpired)) {
 				return nil, nil
 			}
 			return checked, failure
@@ -107,7 +107,7 @@ func (r *Runner) validateBesideWriters(ctx context.Context, st *Statement) (chec
 
 func (r *Runner) validateForeignKeys(ctx context.Context, p *Plan) error {
 	for _, k := range p.Validate {
-		if err := r.foreign.Validate(ctx, k); err != nil {
+		if err := r.Tx.foreign.Validate(ctx, k); err != nil {
 			return err
 		}
 	}
@@ -122,15 +122,15 @@ type tableVersion struct {
 
 // validatedTables returns the tables on which the outcome of a plan's checks depends.
 func (r *Runner) validatedTables(p *Plan) (list []tableVersion) {
-	for _, storage := range slices.Concat(ChangedStorages(p.Plan, r.View()), r.storagesOfValidatedKeys(p)) {
-		list = append(list, tableVersion{storage, r.View().Stored(storage).Version})
+	for _, storage := range slices.Concat(ChangedStorages(p.Plan, r.Tx.View()), r.storagesOfValidatedKeys(p)) {
+		list = append(list, tableVersion{storage, r.Tx.View().Stored(storage).Version})
 	}
 	return list
 }
 
 // storagesOfValidatedKeys returns the existing tables at both ends of the foreign keys that a plan checks.
 func (r *Runner) storagesOfValidatedKeys(p *Plan) (storages []schema.TableID) {
-	view := r.View()
+	view := r.Tx.View()
 	for _, v := range p.Validate {
 		from := view.TableByID(v.Table)
 		if change, ok := p.Plan.(*physical.Change); ok { // the key may be new

@@ -2,6 +2,9 @@ package statement
 
 import (
 	"context"
+	"math"
+	"net/netip"
+	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/wire"
@@ -20,20 +23,15 @@ import (
 // identity: the same database, roles and settings. It keeps nothing of a statement but plans. What the statement needs
 // or leaves travels with it, or else it ends with txn.ErrNeedsOrigin, and its origin runs it.
 
-// Identity returns the argument of NewWorker for this session.
-func (r *Runner) Identity() []byte {
-	if values := r.Vars.Values(); values != r.identityOf {
-		var w wire.Writer
-		w.String(r.database)
-		w.Uint(uint64(r.databaseID))
-		for _, name := range []string{r.user, values.SessionUser, values.Role} {
-			w.String(name)
-			w.Uint(uint64(r.assumed[name])) // a later role of that name is another
-		}
-		r.Vars.Export(&w)
-		r.identity, r.identityOf = w.B, values
-	}
-	return r.identity
+// Worker is the part of a Runner that stands for an origin. It owns the state of the present visit, and is idle
+// in a client's own session.
+type Worker struct {
+	runner *Runner
+	// isWorker is set by NewWorker.
+	isWorker bool
+	visit    visit
+	// clockOffset is how far the clock of the visit's origin is ahead.
+	clockOffset time.Duration
 }
 
 // NewWorker returns a worker that writes to a recording Writer. rows counts what its scans read. No view
@@ -46,11 +44,11 @@ func NewWorker(e *Engine, h Host, identity []byte, to *pgwire.Writer, rows *op.R
 	r := newRunner(e, h, pgwire.Startup{User: user, Replies: to, Terminate: func(*sqlerr.Error) {}}, database, userID)
 	for range 2 {
 		name := in.String()
-		r.assumed[name] = schema.ObjectID(in.Uint())
+		r.Identity.assumed[name] = schema.ObjectID(in.Uint())
 	}
 	r.Vars.Import(in)
 	r.Backend, r.Recorder = &monitor.Backend{Task: e.DB.Admission().NewTask()}, new(stats.Recorder)
-	r.Recorder.Rows.Node, r.isWorker, r.Sequences.IsWorker = rows, true, true
+	r.Recorder.Rows.Node, r.Worker.isWorker, r.Sequences.IsWorker = rows, true, true
 	if err := in.Done(); err != nil {
 		r.Close()
 		return nil, err
@@ -68,63 +66,99 @@ type visit struct {
 
 // Visit makes a worker stand for the session whose WriteOrigin is read from in, until leave is called. Commit and
 // HandBack call setReply when the statement has done all its work.
-func (r *Runner) Visit(g *txn.Guest, in *wire.Reader, setReply func() error) (leave func()) {
+func (wk *Worker) Visit(g *txn.Guest, in *wire.Reader, setReply func() error) (leave func()) {
+	r := wk.runner
 	r.Vars.Refresh()
-	r.readOrigin(in, g.IsLent())
-	r.visit = visit{g, setReply, r.Vars.Save()}
+	wk.readOrigin(in, g.IsLent())
+	wk.visit = visit{g, setReply, r.Vars.Save()}
 	r.Advisory = g.Advisory(replica.SessionID(r.pid))
 	r.Notifications = r.Engine.Notifications.NewSession(r.pid, r.Engine.Epoch, notify.Client{ChannelPrefix: notify.ChannelPrefix(r.databaseID)})
+	// The next visit may be for another session, and must find nothing of this one.
 	return func() {
-		r.rollback()
+		r.Tx.rollback()
 		r.Advisory.Close()
 		r.Sequences.Discard()
-		if r.visit = (visit{}); r.random.IsRepeatable() {
+		if wk.visit = (visit{}); r.random.IsRepeatable() {
 			r.random = op.Random{}
 		}
 	}
 }
 
+// readOrigin begins a worker's transaction from the result of WriteOrigin.
+func (wk *Worker) readOrigin(in *wire.Reader, isLent bool) {
+	r := wk.runner
+	// The statement's clock continues from the origin's, so that a client never sees it run backwards.
+	r.pid, wk.clockOffset = uint32(in.Uint()), time.Unix(0, in.Int()).Sub(r.Engine.Clock())
+	r.Tx.BeginImplicit()
+	r.Tx.start, r.several = time.Unix(0, in.Int()), false
+	for _, end := range [...]*netip.AddrPort{&r.Backend.Client, &r.server} {
+		if end.UnmarshalBinary(in.Bytes()) != nil {
+			in.Fail("invalid address")
+		}
+	}
+	if r.Sequences.Import(in); !isLent {
+		return
+	}
+	r.Tx.status, r.Tx.isolation = max(Implicit, Status(in.UintMax(uint64(Block)))), in.String()
+	r.Tx.readOnly, r.Tx.deferrable, r.several = in.Bool(), in.Bool(), in.Bool()
+	r.Tx.statements, r.Tx.ran = int(in.UintMax(math.MaxInt32)), int(in.UintMax(math.MaxInt32))
+	r.Tx.lentXID = in.Uint()
+	r.Vars.ImportLocal(in)
+}
+
+// WriteEffects appends what a worker's statement has left in a lent transaction, besides rows and locks.
+func (wk *Worker) WriteEffects(w *wire.Writer) {
+	r := wk.runner
+	w.Len(r.Tx.ran)
+	w.Bool(r.Tx.wrote)
+	w.Bool(r.Tx.usesSequence)
+	r.Notifications.Export(w)
+}
+
 // NeedOrigin precedes any use of a session's own state, or of its node's. It fails in a worker. Any goroutine
 // of a statement may call it.
-func (r *Runner) NeedOrigin() error {
-	if !r.isWorker {
+func (wk *Worker) NeedOrigin() error {
+	if !wk.isWorker {
 		return nil
 	}
-	return r.visit.guest.NeedOrigin()
+	return wk.visit.guest.NeedOrigin()
 }
 
 // BeginLastingEffect precedes anything that a rollback does not undo, or that a statement must not repeat.
 // Any goroutine of a statement may call it.
 func (r *Runner) BeginLastingEffect() error {
-	if err := r.NeedOrigin(); err != nil {
+	if err := r.Worker.NeedOrigin(); err != nil {
 		return err
 	}
-	return r.Confirm()
+	return r.Confirmation.Confirm()
 }
 
 // HandBack takes the place of Commit after a statement of a lent transaction.
-func (r *Runner) HandBack(ctx context.Context) error {
-	if r.foreign.IsDeferring() || r.triggers.IsDeferring() || r.Vars.HasLocalChanges(r.visit.settings) {
-		return r.NeedOrigin()
+func (wk *Worker) HandBack(ctx context.Context) error {
+	r := wk.runner
+	// Deferred checks and SET LOCAL last until the commit, and do not travel back.
+	if r.Tx.foreign.IsDeferring() || r.Tx.triggers.IsDeferring() || r.Vars.HasLocalChanges(wk.visit.settings) {
+		return wk.NeedOrigin()
 	}
-	return r.prepareReply(ctx)
+	return wk.prepareReply(ctx)
 }
 
 // prepareReply is the last step of a worker before it commits, or gives a transaction back.
-func (r *Runner) prepareReply(ctx context.Context) error {
-	t, g := r.tx.txn, r.visit.guest
+func (wk *Worker) prepareReply(ctx context.Context) error {
+	r := wk.runner
+	t, g := r.Tx.txn, wk.visit.guest
 	commitsRows := t != nil && t.HasWrites() && !g.IsLent()
 	// Notifications without rows have no commit record, so the origin could not tell whether they were sent.
-	if r.Vars.HasLastingChanges(r.tx.saved) || r.random.IsRepeatable() || !commitsRows && !g.IsLent() && r.Notifications.Pending() {
-		return r.NeedOrigin()
+	if r.Vars.HasLastingChanges(r.Tx.saved) || r.random.IsRepeatable() || !commitsRows && !g.IsLent() && r.Notifications.Pending() {
+		return wk.NeedOrigin()
 	}
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
 	r.SendNotices()
-	if err := r.visit.setReply(); err != nil || commitsRows {
+	if err := wk.visit.setReply(); err != nil || commitsRows {
 		return err
 	}
 	r.Sequences.ForgetSpent() // a later failure would leave their term unconfirmed
-	return g.LeaveToOrigin(ctx, t, r.deferral.reliance)
+	return g.LeaveToOrigin(ctx, t, r.Confirmation.deferral.reliance)
 }

@@ -34,10 +34,10 @@ func errBackupProtocol(problem string) error {
 // backupStep runs one step of a backup or a restore.
 func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer) (int64, error) {
 	s.Task.Continue() // each step is short, but together they are long work
-	if err := s.SyncCatalog(ctx); err != nil {
+	if err := s.Tx.SyncCatalog(ctx); err != nil {
 		return 0, err
 	}
-	a, err := s.Authority()
+	a, err := s.Identity.Authority()
 	if err != nil {
 		return 0, err
 	}
@@ -54,7 +54,7 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 	switch {
 	case st.From != (r.Step == backup.StepPlan || r.Step == backup.StepLoad):
 		return 0, errBackupProtocol("the step has the other direction")
-	case s.Status() != statement.Block || s.HasSavepoints():
+	case s.Tx.Status() != statement.Block || s.Tx.HasSavepoints():
 		return 0, errBackupProtocol("it needs a transaction block without savepoints")
 	}
 	var rows int64
@@ -69,8 +69,8 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 	case backup.StepRelease:
 		var t *schema.Table
 		if t, err = s.backupTable(r.Table); err == nil {
-			s.CurrentTxn().UnlockRead(t.Storage())
-			s.CurrentTxn().ReleaseHold(t.Storage())
+			s.Tx.CurrentTxn().UnlockRead(t.Storage())
+			s.Tx.CurrentTxn().ReleaseHold(t.Storage())
 		}
 	case backup.StepPlan:
 		err = s.planRestore(ctx, a.Current.ID, w)
@@ -112,24 +112,24 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 	if isImported {
 		queries++ // SET TRANSACTION SNAPSHOT counts as one
 	}
-	if !s.KeepsSnapshot() || s.QueryCount() > queries {
+	if !s.Tx.KeepsSnapshot() || s.Tx.QueryCount() > queries {
 		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
 	}
 	if lock {
-		if err := backup.LockTables(ctx, s.Txn(), s.Engine.Catalog.View); err != nil {
+		if err := backup.LockTables(ctx, s.Tx.Txn(), s.Engine.Catalog.View); err != nil {
 			return nil, err
 		}
 	}
 	// The catalog has no history. It is that of the snapshot if it is the same before and after.
-	view := s.View().All()
-	t, err := s.TxnAtSnapshot(ctx)
+	view := s.Tx.View().All()
+	t, err := s.Tx.TxnAtSnapshot(ctx)
 	if err == nil {
 		err = t.CheckAllTables()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if s.View().DefinitionsRev() != view.DefinitionsRev() {
+	if s.Tx.View().DefinitionsRev() != view.DefinitionsRev() {
 		return nil, backup.ErrChanged("the catalog")
 	}
 	snapshot := &backup.Snapshot{Timestamp: t.ReadTS(), Catalog: view, Cluster: s.Engine.Cluster.View(), Locked: lock}
@@ -139,11 +139,11 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 	if snapshot.Created, err = s.Engine.Cluster.AllCreationTimes(ctx, view.All().Tables()); err != nil {
 		return nil, err
 	}
-	s.BackupState().Snapshot = snapshot
+	s.Tx.BackupState().Snapshot = snapshot
 	summary, err := snapshot.Summarize(func(id schema.ObjectID) (int64, bool, error) {
 		defer s.VisitDatabase(view.ObjectByID(id).Database)()
 		last, called, err := s.Sequences.State(ctx, uint32(id))
-		if err != nil && s.View().ObjectByID(id) == nil {
+		if err != nil && s.Tx.View().ObjectByID(id) == nil {
 			err = backup.ErrChanged("the catalog")
 		}
 		return last, called, err
@@ -164,10 +164,10 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 
 // backupTable returns a table as it was when the backup's snapshot was taken.
 func (s *Session) backupTable(id schema.TableID) (*schema.Table, error) {
-	if s.BackupState().Snapshot == nil {
+	if s.Tx.BackupState().Snapshot == nil {
 		return nil, errBackupProtocol("there is no snapshot")
 	}
-	t := s.BackupState().Snapshot.Catalog.TableByID(id)
+	t := s.Tx.BackupState().Snapshot.Catalog.TableByID(id)
 	if t == nil || schema.TemporaryNamespace(t.Namespace) {
 		return nil, errBackupProtocol("the snapshot has no such table")
 	}
@@ -184,7 +184,7 @@ func (h hiddenTables) Table(namespace, name string) (t *schema.Table, virtual bo
 // planBackupQuery plans the query that build writes for the current names of a table.
 func (s *Session) planBackupQuery(ctx context.Context, build func(*catalog.View) (backup.Query, error)) (*statement.Plan, []vector.Datum, error) {
 	for {
-		view := s.View()
+		view := s.Tx.View()
 		q, err := build(view)
 		if err != nil {
 			return nil, nil, err
@@ -195,13 +195,13 @@ func (s *Session) planBackupQuery(ctx context.Context, build func(*catalog.View)
 		}
 		p := &statement.Plan{}
 		if q.ReadsRollups {
-			options := s.PlanOptions(view, q.Types, s.ValuesNow())
+			options := s.Plans.Options(view, q.Types, s.ValuesNow())
 			options.Catalog = hiddenTables{view}
 			p.Prepared, err = planner.Plan(list[0].AST, options)
 		} else {
 			p, err = s.PlanAtSnapshot(ctx, &statement.Statement{Text: q.Text, AST: list[0].AST, ParamTypes: q.Types})
 		}
-		if s.View().DefinitionsRev() == view.DefinitionsRev() || ctx.Err() != nil {
+		if s.Tx.View().DefinitionsRev() == view.DefinitionsRev() || ctx.Err() != nil {
 			return p, q.Params, err
 		}
 	}
@@ -213,7 +213,7 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID, byKey
 		return nil, err
 	}
 	defer s.VisitDatabase(t.Database)()
-	snapshot := s.BackupState().Snapshot
+	snapshot := s.Tx.BackupState().Snapshot
 	listing := &backup.Listing{Signature: snapshot.Signature(t), Rows: -1}
 	if t.Materialized != nil && !t.Materialized.Populated || t.Partitioning != nil {
 		return listing, nil
@@ -227,7 +227,7 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID, byKey
 			return nil, err
 		}
 	}
-	changes, err := s.CurrentTxn().ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, 0)
+	changes, err := s.Tx.CurrentTxn().ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +235,7 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID, byKey
 	sizes, _ := s.Engine.Monitor.Slices(ctx, t.Storage(), snapshot.Timestamp, false)
 	listing.Slices = snapshot.Slices(t, changes, func(start int64) int64 { return sizes[start].Written })
 	if byKey {
-		if listing.Slices, err = backup.DivideByKey(ctx, s.CurrentTxn(), t, listing.Slices); err != nil {
+		if listing.Slices, err = backup.DivideByKey(ctx, s.Tx.CurrentTxn(), t, listing.Slices); err != nil {
 			return nil, err
 		}
 	}
@@ -254,7 +254,7 @@ func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwir
 	}
 	options.Compact = true
 	p, params, err := s.planBackupQuery(ctx, func(now *catalog.View) (backup.Query, error) {
-		return s.BackupState().Snapshot.RowsQuery(now, t, r.Range)
+		return s.Tx.BackupState().Snapshot.RowsQuery(now, t, r.Range)
 	})
 	if err != nil {
 		return 0, err
@@ -273,8 +273,8 @@ func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwir
 }
 
 func (s *Session) checkStillStored(ctx context.Context, t *schema.Table, r backup.Range) error {
-	if err := s.SyncCatalog(ctx); err != nil {
+	if err := s.Tx.SyncCatalog(ctx); err != nil {
 		return err
 	}
-	return s.BackupState().Snapshot.CheckStored(s.Engine.Cluster.View(), t, r)
+	return s.Tx.BackupState().Snapshot.CheckStored(s.Engine.Cluster.View(), t, r)
 }

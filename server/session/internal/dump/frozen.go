@@ -36,7 +36,7 @@ func (s *Session) copyFrozenRows(ctx context.Context, st *ast.Copy, options copy
 	if st.Where != nil || st.Cols != nil && !listsAll {
 		return 0, sqlerr.NotSupported("COPY of a part of %s", table.Name)
 	}
-	if err := s.SyncCatalog(ctx); err != nil {
+	if err := s.Tx.SyncCatalog(ctx); err != nil {
 		return 0, err
 	}
 	if st.From {
@@ -48,19 +48,19 @@ func (s *Session) copyFrozenRows(ctx context.Context, st *ast.Copy, options copy
 // dumpFrozenRows reads the frozen ranges with an ordinary query, which needs SELECT on their views. It reads
 // those of one schema, or all for pg_catalog.
 func (s *Session) dumpFrozenRows(ctx context.Context, namespace string, options copyio.Options, w *pgwire.Writer) (int64, error) {
-	t, err := s.TxnAtSnapshot(ctx)
+	t, err := s.Tx.TxnAtSnapshot(ctx)
 	if err != nil {
 		return 0, err
 	}
-	ranges, err := s.Engine.Rollups.Frozen(ctx, t, s.View())
+	ranges, err := s.Engine.Rollups.Frozen(ctx, t, s.Tx.View())
 	if err != nil {
 		return 0, err
 	}
 	ranges = slices.DeleteFunc(ranges, func(f rollup.FrozenRange) bool {
-		o := s.View().ObjectByID(f.Rollup)
+		o := s.Tx.View().ObjectByID(f.Rollup)
 		return o != nil && namespace != "pg_catalog" && o.Namespace != namespace
 	})
-	a, err := s.Authority()
+	a, err := s.Identity.Authority()
 	if err != nil {
 		return 0, err
 	}
@@ -74,7 +74,7 @@ func (s *Session) dumpFrozenRows(ctx context.Context, namespace string, options 
 			return backup.Query{Text: "TABLE " + sqlformat.Ident(o.Namespace) + "." + sqlformat.Ident(o.Name)}, nil
 		})
 		if err == nil {
-			err = s.Authorize(read.Prepared)
+			err = s.Identity.Authorize(read.Prepared)
 		}
 		if err != nil {
 			return 0, err
@@ -117,18 +117,18 @@ func frozenRowsQuery(view *catalog.View, ranges []rollup.FrozenRange) backup.Que
 
 // restoreFrozenRows reads the client's rows and stores them in the session's transaction.
 func (s *Session) restoreFrozenRows(ctx context.Context, table *schema.Table, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
-	if err := s.BeginWrite("COPY FROM"); err != nil {
+	if err := s.Tx.BeginWrite("COPY FROM"); err != nil {
 		return 0, err
 	}
 	r := frozenRestorer{s: s, values: s.ValuesNow(), frozen: map[rollup.FrozenRange]bool{}}
-	if err := s.OpenDrafts(ctx); err != nil {
+	if err := s.Tx.OpenDrafts(ctx); err != nil {
 		return 0, err
 	}
-	if r.tx, err = s.TxnAtSnapshot(ctx); err != nil {
+	if r.tx, err = s.Tx.TxnAtSnapshot(ctx); err != nil {
 		return 0, err
 	}
-	s.LockEagerly()
-	r.view = s.View()
+	s.Tx.LockEagerly()
+	r.view = s.Tx.View()
 	reader, err := receiveRows(ctx, table, options, r.values, w)
 	if err != nil {
 		return 0, err
@@ -210,7 +210,7 @@ func (r *frozenRestorer) freeze(ctx context.Context, o *schema.Object, f rollup.
 	if r.frozen[f] {
 		return nil
 	}
-	a, err := r.s.Authority()
+	a, err := r.s.Identity.Authority()
 	switch {
 	case err != nil:
 		return err

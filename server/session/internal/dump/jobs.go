@@ -36,7 +36,7 @@ func (s *Session) restoreJobs(ctx context.Context, st *ast.Copy, options copyio.
 	if st.Where != nil || st.Cols != nil && !listsAll {
 		return 0, sqlerr.NotSupported("COPY of a part of %s", syscat.DumpedJobs)
 	}
-	if err := s.BeginWrite("COPY FROM"); err != nil {
+	if err := s.Tx.BeginWrite("COPY FROM"); err != nil {
 		return 0, err
 	}
 	q, err := s.NewContextWithoutPlan(ctx)
@@ -57,7 +57,7 @@ func (s *Session) restoreJobs(ctx context.Context, st *ast.Copy, options copyio.
 			return 0, err
 		}
 	}
-	earlier := policy.Procedures(s.View())
+	earlier := policy.Procedures(s.Tx.View())
 	b, err := reader.Next()
 	for ; b != nil && err == nil; b, err = reader.Next() {
 		for _, row := range b.Rows().Selection() {
@@ -81,7 +81,7 @@ func restoreJob(s *Session, q *op.Context, c *ddl.Call, earlier []policy.Job) ([
 		s.Notice(&sqlerr.Error{Severity: severity, Code: sqlerr.Warning, Message: "skipping a job of " + c.Text("proc") + ": " + reason})
 	}
 	if i := slices.IndexFunc(earlier, func(j policy.Job) bool {
-		return j.RoutineName() == c.Text("proc") && s.View().ObjectByID(j.Owner()).Name == c.Text("owner") &&
+		return j.RoutineName() == c.Text("proc") && s.Tx.View().ObjectByID(j.Owner()).Name == c.Text("owner") &&
 			j.Config == c.Text("config") && policy.IntervalText(j.Every) == c.Text("schedule_interval")
 	}); i >= 0 {
 		skip("NOTICE", "it exists already")

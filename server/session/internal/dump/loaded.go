@@ -21,7 +21,7 @@ import (
 // ProtectLoaded keeps the rows that a COPY of a dump has just written from being deleted by their age, as a restore
 // of a backup does. It runs before their commit, so that no job comes in between.
 func (s *Session) ProtectLoaded(ctx context.Context, id schema.TableID) error {
-	t := s.View().TableByID(id)
+	t := s.Tx.View().TableByID(id)
 	if t == nil || !t.Sliced() {
 		return nil
 	}

@@ -25,9 +25,9 @@ import (
 // checkMayRestore refuses a transaction in which tables cannot be filled without a limit.
 func (s *Session) checkMayRestore() error {
 	switch {
-	case s.IsReadOnly():
+	case s.Tx.IsReadOnly():
 		return sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot restore in a read-only transaction")
-	case s.KeepsSnapshot() || s.HasChangedCatalog():
+	case s.Tx.KeepsSnapshot() || s.Tx.HasChangedCatalog():
 		return errBackupProtocol("a restore needs a READ COMMITTED transaction of its own")
 	}
 	return nil
@@ -59,7 +59,7 @@ func (s *Session) planRestore(ctx context.Context, user schema.ObjectID, w *pgwi
 	if json.Unmarshal(data, &def) != nil {
 		return errBackupProtocol("the definition is malformed")
 	}
-	view, nodes := s.View(), s.Engine.Cluster.View()
+	view, nodes := s.Tx.View(), s.Engine.Cluster.View()
 	s.restorePlan, err = backup.PlanRestore(def, backup.Target{
 		Catalog: view, Level: nodes.Level(), UntilLevelRises: nodes.UntilLevelRises(), User: user, Now: s.Engine.Clock(),
 		ReserveIDs: func(n int) (schema.ObjectID, error) { return s.Engine.Catalog.ReserveIDs(ctx, n) },
@@ -85,30 +85,30 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	answer := &backup.Defined{Tables: slices.Sorted(maps.Keys(part.Tables)), More: len(restore.Parts)+len(restore.LateIndexes) > 1, Notes: restore.Notes}
 	restore.Parts, restore.Notes = restore.Parts[1:], nil
 
-	t := s.Txn()
-	changed := s.BeginRestore() // the descriptors name their databases
-	for _, storage := range statement.ChangedStorages(&physical.Change{Change: &part.Change}, s.View().All()) {
+	t := s.Tx.Txn()
+	changed := s.Tx.BeginRestore() // the descriptors name their databases
+	for _, storage := range statement.ChangedStorages(&physical.Change{Change: &part.Change}, s.Tx.View().All()) {
 		if err := t.ChangeTable(ctx, storage); err != nil {
 			return nil, err
 		}
 	}
-	if err := s.RefreshCatalog(ctx); err != nil {
+	if err := s.Tx.RefreshCatalog(ctx); err != nil {
 		return nil, err
 	}
 	// The plan was made before the locks were held, and perhaps several transactions ago.
-	if err := part.Rebase(s.View().All()); err != nil {
+	if err := part.Rebase(s.Tx.View().All()); err != nil {
 		return nil, err
 	}
-	before := s.View().All()
+	before := s.Tx.View().All()
 	if err := changed.ApplyReserved(ctx, &part.Change); err != nil {
 		return nil, restoreError(err)
 	}
-	if err := cmp.Or(s.prepareSlots(ctx, before, part), s.OpenDrafts(ctx)); err != nil {
+	if err := cmp.Or(s.prepareSlots(ctx, before, part), s.Tx.OpenDrafts(ctx)); err != nil {
 		return nil, err
 	}
 	for _, state := range part.Sequences {
 		// A sequence may stand outside its bounds after ALTER SEQUENCE, which setval would refuse.
-		o := s.View().All().ObjectByID(state.ID)
+		o := s.Tx.View().All().ObjectByID(state.ID)
 		last := min(max(state.Last, o.Sequence.Min), o.Sequence.Max)
 		leave := s.VisitDatabase(o.Database)
 		err := s.Sequences.Restore(ctx, o, last, state.Called || last != state.Last)
@@ -118,16 +118,16 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		}
 	}
 	for _, f := range part.Frozen {
-		t, err := s.TxnAtSnapshot(ctx)
+		t, err := s.Tx.TxnAtSnapshot(ctx)
 		if err != nil {
 			return nil, err
 		}
-		all := s.View().All()
+		all := s.Tx.View().All()
 		if err := s.Engine.Rollups.RestoreFrozen(ctx, t, all.In(all.ObjectByID(f.Rollup).Database), rollup.FrozenRange(f)); err != nil {
 			return nil, err
 		}
 	}
-	s.BackupState().Restoring = part
+	s.Tx.BackupState().Restoring = part
 	s.AuditRestore(part.Changes(before))
 	return answer, nil
 }
@@ -148,11 +148,11 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, jobs int,
 	if jobs < 1 || jobs > txn.MaxFillJobs {
 		return 0, errBackupProtocol("the number of jobs is out of range")
 	}
-	part := s.BackupState().Restoring
+	part := s.Tx.BackupState().Restoring
 	if part == nil || part.Tables[id] == 0 {
 		return 0, errBackupProtocol("the table is not being restored")
 	}
-	table := s.View().All().TableByID(part.Tables[id])
+	table := s.Tx.View().All().TableByID(part.Tables[id])
 	if delete(part.Tables, id); table == nil {
 		return 0, errBackupProtocol("the table has been dropped")
 	}
@@ -161,7 +161,7 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, jobs int,
 	if err != nil {
 		return 0, err
 	}
-	t, err := s.TxnAtSnapshot(ctx)
+	t, err := s.Tx.TxnAtSnapshot(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -178,7 +178,7 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, jobs int,
 	values := *s.ValuesNow()
 	values.Restoring = true
 	values.Names = &backup.LenientNames{
-		Names: s.Engine.System.Names(func() *catalog.View { return part.Final.In(table.Database) }, s.SearchPath(), s.UserName()),
+		Names: s.Engine.System.Names(func() *catalog.View { return part.Final.In(table.Database) }, s.Identity.SearchPath(), s.Identity.UserName()),
 		Unresolved: func(cause error) (schema.ObjectID, error) {
 			note := sqlerr.New(sqlerr.Warning, "a value in table %q was restored as a number that names nothing: %v", table.Name, cause)
 			note.Severity = "WARNING"

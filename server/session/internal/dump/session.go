@@ -33,6 +33,9 @@ type RowSender func(ctx context.Context, p *statement.Plan, params []vector.Datu
 // Session is the part of a session that serves backups, restores and dumps.
 type Session struct {
 	Runner
+	Tx        Transaction
+	Identity  Identity
+	Plans     Plans
 	Engine    *statement.Engine
 	Vars      *settings.Variables
 	Sequences *sequence.Session
@@ -53,40 +56,52 @@ type Session struct {
 
 // Runner is the part of statement.Runner that this package uses.
 type Runner interface {
+	CopyOptions(st *ast.Copy) (copyio.Options, error)
+	CurrentDatabase() schema.ObjectID
+	DetachedContext(limit time.Duration) (context.Context, context.CancelFunc)
+	NewContext(ctx context.Context, params []vector.Datum) (*op.Context, error)
+	NewContextWithoutPlan(ctx context.Context) (*op.Context, error)
+	Notice(e *sqlerr.Error)
+	PlanAtSnapshot(ctx context.Context, st *statement.Statement) (*statement.Plan, error)
+	RunInternalPlan(ctx context.Context, p *statement.Plan, sql foreignkey.Statement, each func(*vector.Batch)) error
+	Translate(err error) error
+	ValuesNow() *value.Settings
+	VisitDatabase(id schema.ObjectID) (leave func())
+}
+
+// Transaction is the part of statement.Transaction that this package uses.
+type Transaction interface {
 	AfterNextCatalogCommit(f func())
-	Authority() (*statement.Authority, error)
-	Authorize(plan *planner.Prepared) error
 	BackupState() *statement.BackupState
 	BeginRestore() *catalog.Tx
 	BeginWrite(command string) error
-	CopyOptions(st *ast.Copy) (copyio.Options, error)
-	CurrentDatabase() schema.ObjectID
 	CurrentTxn() *txn.Txn
-	DetachedContext(limit time.Duration) (context.Context, context.CancelFunc)
 	HasChangedCatalog() bool
 	HasSavepoints() bool
 	IsReadOnly() bool
 	KeepsSnapshot() bool
 	LockEagerly()
-	NewContext(ctx context.Context, params []vector.Datum) (*op.Context, error)
-	NewContextWithoutPlan(ctx context.Context) (*op.Context, error)
-	Notice(e *sqlerr.Error)
 	OpenDrafts(ctx context.Context) error
-	PlanAtSnapshot(ctx context.Context, st *statement.Statement) (*statement.Plan, error)
-	PlanOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options
 	QueryCount() int
 	RefreshCatalog(ctx context.Context) error
-	RunInternalPlan(ctx context.Context, p *statement.Plan, sql foreignkey.Statement, each func(*vector.Batch)) error
-	SearchPath() []string
 	Status() statement.Status
 	SyncCatalog(ctx context.Context) error
-	Translate(err error) error
 	Txn() *txn.Txn
 	TxnAtSnapshot(ctx context.Context) (*txn.Txn, error)
-	UserName() string
-	ValuesNow() *value.Settings
 	View() *catalog.View
-	VisitDatabase(id schema.ObjectID) (leave func())
+}
+
+// Identity is the part of statement.Identity that this package uses.
+type Identity interface {
+	Authority() (*statement.Authority, error)
+	Authorize(plan *planner.Prepared) error
+	SearchPath() []string
+	UserName() string
+}
+
+// Plans is the part of statement.Plans that this package uses.
+type Plans interface {
+	Options(view *catalog.View, given []types.Type, values *value.Settings) planner.Options
 }
 
 // Handles reports whether a COPY names one of the relations that this package serves. hasRelation says

@@ -24,7 +24,7 @@ func (s *Session) prepareSlots(ctx context.Context, before *catalog.View, part *
 		note(overwritten, before.TableByID(schema.TableID(id)))
 	}
 	for _, id := range part.Tables {
-		note(loaded, s.View().All().TableByID(id))
+		note(loaded, s.Tx.View().All().TableByID(id))
 	}
 	if s.followed = followed; len(overwritten)+len(loaded) == 0 {
 		return nil
@@ -38,7 +38,7 @@ func (s *Session) prepareSlots(ctx context.Context, before *catalog.View, part *
 	for _, slot := range slots {
 		followed[slot.Database] = followed[slot.Database] || slot.LostBecause == ""
 	}
-	s.AfterNextCatalogCommit(func() {
+	s.Tx.AfterNextCatalogCommit(func() {
 		ctx, cancel := s.DetachedContext(statement.EndTimeout)
 		defer cancel()
 		hasMissed := func(slot feed.Slot) bool {

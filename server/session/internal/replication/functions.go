@@ -38,7 +38,7 @@ func (s *Session) Set(name string) func(*op.Context, []vector.Datum, func([]vect
 	return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		c := &call{Command{Tag: name, slot: strings.Clone(args[0].S)}, q, s.r.View().Object(schema.RoleObject, "", q.Session.User), args, add}
+		c := &call{Command{Tag: name, slot: strings.Clone(args[0].S)}, q, s.tx.View().Object(schema.RoleObject, "", q.Session.User), args, add}
 		if err := checkRole(c.role); err != nil {
 			return err
 		}

@@ -24,9 +24,9 @@ func (s *Session) EmitMessage(q *op.Context, args []vector.Datum) (vector.Datum,
 	}
 	if isTransactional {
 		// The planner keeps a statement with this call on one goroutine, like one that calls a user's function.
-		t := s.r.CurrentTxn()
+		t := s.tx.CurrentTxn()
 		if t == nil {
-			t = s.r.Txn()
+			t = s.tx.Txn()
 		}
 		err = record(t)
 	} else {

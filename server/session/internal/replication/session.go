@@ -25,6 +25,7 @@ import (
 // Session is the part of a session that uses replication slots.
 type Session struct {
 	r       runner
+	tx      transaction
 	engine  *statement.Engine
 	vars    *settings.Variables
 	backend monitor.Identity
@@ -43,20 +44,24 @@ type Session struct {
 
 // runner is the part of statement.Runner that this package uses.
 type runner interface {
-	CurrentTxn() *txn.Txn
 	DetachedContext(limit time.Duration) (context.Context, context.CancelFunc)
+	Translate(err error) error
+}
+
+// transaction is the part of statement.Transaction that this package uses.
+type transaction interface {
+	CurrentTxn() *txn.Txn
 	KeepsSnapshot() bool
 	SetTransaction(ctx context.Context, st *ast.SetTransaction) error
 	Status() statement.Status
 	SyncCatalog(ctx context.Context) error
-	Translate(err error) error
 	Txn() *txn.Txn
 	View() *catalog.View
 }
 
 // NewSession returns the Session of a Runner. The caller must close it.
 func NewSession(r *statement.Runner, role schema.ObjectID) *Session {
-	return &Session{r: r, engine: r.Engine, vars: r.Vars, backend: r.Backend.Identity, role: role, held: map[string]*feed.Handle{}}
+	return &Session{r: r, tx: &r.Tx, engine: r.Engine, vars: r.Vars, backend: r.Backend.Identity, role: role, held: map[string]*feed.Handle{}}
 }
 
 // Close drops the temporary slots.
@@ -77,7 +82,7 @@ func (s *Session) EndExport() {
 
 // Run runs a command, and sends everything before its CommandComplete.
 func (s *Session) Run(ctx context.Context, c *Command, w *pgwire.Writer) error {
-	err := s.r.SyncCatalog(ctx)
+	err := s.tx.SyncCatalog(ctx)
 	role := s.engine.Catalog.Object(s.role)
 	if err = cmp.Or(err, checkRole(role)); err != nil {
 		return err
@@ -114,12 +119,12 @@ func textColumns(names ...string) (columns []pgwire.Column) {
 
 func (s *Session) createWithSnapshot(ctx context.Context, c *Command, w *pgwire.Writer) error {
 	mode, err := snapshotModeOf(c.options)
-	switch inBlock := s.r.Status() == statement.Block; {
+	switch inBlock := s.tx.Status() == statement.Block; {
 	case err != nil:
 		return err
 	case mode == "export" && inBlock:
 		return sqlerr.New(sqlerr.ActiveSQLTransaction, "CREATE_REPLICATION_SLOT ... (SNAPSHOT 'export') must not be called inside a transaction")
-	case mode == "use" && (!inBlock || !s.r.KeepsSnapshot()):
+	case mode == "use" && (!inBlock || !s.tx.KeepsSnapshot()):
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "CREATE_REPLICATION_SLOT ... (SNAPSHOT 'use') must be called inside a REPEATABLE READ transaction")
 	}
 	// The stream may still update an expired row, if a transaction has extended it in time. Otherwise it deletes
@@ -133,7 +138,7 @@ func (s *Session) createWithSnapshot(ctx context.Context, c *Command, w *pgwire.
 			snapshot, err = s.engine.ExportSnapshot(s.exporter, showsExpiredRows)
 		}
 		if err == nil && mode == "use" {
-			err = s.r.SetTransaction(ctx, &ast.SetTransaction{Snapshot: &snapshot})
+			err = s.tx.SetTransaction(ctx, &ast.SetTransaction{Snapshot: &snapshot})
 		}
 		return s.exporter.ReadTS(), err
 	})

@@ -14,20 +14,20 @@ import (
 
 // archiveSlices is fasti.archive_slices. It returns the folder that gets the table's files.
 func archiveSlices(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	switch {
 	case err != nil:
 		return nil, err
 	case !a.IsSuperuser: // the server writes with its own user and its own keys
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.Sig.Name)
-	case r.IsReadOnly():
+	case r.Tx.IsReadOnly():
 		return nil, sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute %s() in a read-only transaction", c.Sig.Name)
 	case r.Engine.Archives == nil:
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s needs a node", c.Sig.Name)
 	case !c.Given("place"):
 		return nil, sqlerr.New(sqlerr.NullValueNotAllowed, "place must not be NULL").WithHint("ALTER TABLE … RESET (archive) ends the archiving.")
 	}
-	t, err := c.Table(r.View(), "relation")
+	t, err := c.Table(r.Tx.View(), "relation")
 	if err == nil {
 		err = ddl.CheckArchivable(t)
 	}
@@ -35,7 +35,7 @@ func archiveSlices(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, err
 		return nil, err
 	}
 	// The place comes before the catalog, so that no writer waits for a slow bucket.
-	folder, warning, err := r.Engine.Archives.Claim(q.Go, r.View(), t, c.Text("place"), c.Bool("take_over"))
+	folder, warning, err := r.Engine.Archives.Claim(q.Go, r.Tx.View(), t, c.Text("place"), c.Bool("take_over"))
 	if err != nil {
 		return nil, r.Translate(err)
 	}

@@ -65,7 +65,7 @@ func CallProcedure(ctx context.Context, r Session, p *planner.Prepared, inputs [
 	}
 	defer q.Close()
 	// The owner of a job runs it in this session, and so sees its notices.
-	if j, err := c.Job(r.View()); err == nil && j.Object != nil && r.View().ObjectByID(j.Owner()).Name == q.Session.User {
+	if j, err := c.Job(r.Tx.View()); err == nil && j.Object != nil && r.Tx.View().ObjectByID(j.Owner()).Name == q.Session.User {
 		return r.Routines.RunBlock(ctx, &ast.Do{Body: j.Block()}, mayCommit)
 	}
 	_, err = dispatchCall(r, q, c, mayCommit && r.Routines.InCall())
@@ -91,6 +91,6 @@ func dispatchCall(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([]
 }
 
 func describeDimension(r Session, _ *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
-	d, err := ddl.Dimension(r.View(), c)
+	d, err := ddl.Dimension(r.Tx.View(), c)
 	return [][]vector.Datum{{d}}, err
 }

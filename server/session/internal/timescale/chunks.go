@@ -23,7 +23,7 @@ func showChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error)
 	if !c.Given("relation") {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "invalid hypertable or continuous aggregate")
 	}
-	t, err := c.Table(r.View(), "relation")
+	t, err := c.Table(r.Tx.View(), "relation")
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func showChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error)
 		return nil, err
 	}
 	// As in the views, chunks that the role may not see are left out without an error.
-	if a, err := r.Authority(); err != nil || !a.IsSuperuser && !privilege.SeesShards(a.View, a.Current.ID, t) {
+	if a, err := r.Identity.Authority(); err != nil || !a.IsSuperuser && !privilege.SeesShards(a.View, a.Current.ID, t) {
 		return nil, err
 	}
 	return chunkNames(q, t, slices.Concat(starts...)), nil
@@ -50,7 +50,7 @@ func dropChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error)
 	}
 	var locked schema.TableID
 	for {
-		t, err := c.Table(r.View(), "relation")
+		t, err := c.Table(r.Tx.View(), "relation")
 		if err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func dropChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error)
 				return nil, err
 			}
 			// The table may change while the lock is awaited, so the chunks are selected again.
-			if err := r.LockForDrop(q.Go, t); err != nil {
+			if err := r.Tx.LockForDrop(q.Go, t); err != nil {
 				return nil, err
 			}
 			locked = t.Storage()
@@ -81,7 +81,7 @@ func dropChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error)
 			return nil, r.Translate(err)
 		}
 		for _, neighbours := range starts {
-			r.DropAtCommit(t, neighbours, now)
+			r.Tx.DropAtCommit(t, neighbours, now)
 		}
 		return reportDropped(r, c, chunkNames(q, t, slices.Concat(starts...))), nil
 	}
@@ -97,7 +97,7 @@ func reportDropped(r Session, c *ddl.Call, names [][]vector.Datum) [][]vector.Da
 
 // checkMayDropChunks checks that the current role may drop slices of t, and that t allows it.
 func checkMayDropChunks(r Session, t *schema.Table) error {
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	switch {
 	case err != nil:
 		return err
@@ -141,7 +141,7 @@ func selectChunks(r Session, q *op.Context, c *ddl.Call, t *schema.Table) (selec
 		}
 		var starts []int64
 		for _, id := range shards {
-			if !r.DropsSlice(t, id.Start) {
+			if !r.Tx.DropsSlice(t, id.Start) {
 				starts = append(starts, id.Start)
 			}
 		}

@@ -39,7 +39,7 @@ func computedChunks(r Session, q *op.Context, c *ddl.Call, t *schema.Table) ([][
 		return nil, err
 	}
 	// The caller may have more privileges than the owner, who has chosen the function.
-	restore, err := r.ActAsOwner(t)
+	restore, err := r.Identity.ActAsOwner(t)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func computedChunks(r Session, q *op.Context, c *ddl.Call, t *schema.Table) ([][
 
 	isChanged := false
 	write := func() foreignkey.Statement { // it is called again after a wait for DDL
-		view := r.View()
+		view := r.Tx.View()
 		now, function := view.TableByID(t.ID), view.ObjectByID(f.Function.ID)
 		isChanged = now == nil || now.Version != t.Version || function == nil || function.Version != f.Function.Version
 		if isChanged {
@@ -82,11 +82,11 @@ func computedChunks(r Session, q *op.Context, c *ddl.Call, t *schema.Table) ([][
 // usableTimeFunction returns the dimension of t if the call is allowed. Both results are nil if the
 // role may not see the chunks.
 func usableTimeFunction(r Session, c *ddl.Call, t *schema.Table) (*ddl.TimeFunction, error) {
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	if err != nil {
 		return nil, err
 	}
-	f := ddl.TimeFunctionOf(r.View(), t)
+	f := ddl.TimeFunctionOf(r.Tx.View(), t)
 	switch {
 	case f == nil:
 		return nil, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "the time partitioning function of \"%s\" no longer fits its column", t.Name).

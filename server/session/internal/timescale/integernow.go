@@ -14,11 +14,11 @@ func setIntegerNow(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, err
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.Plan(&statement.Statement{AST: present, Kind: quota.NotCached})
+	p, err := r.Plans.Plan(&statement.Statement{AST: present, Kind: quota.NotCached})
 	if err != nil {
 		return nil, err
 	}
-	if err := r.Authorize(p.Prepared); err != nil {
+	if err := r.Identity.Authorize(p.Prepared); err != nil {
 		return nil, err
 	}
 	row, err := r.FirstRow(q.Go, p)

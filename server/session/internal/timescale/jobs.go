@@ -24,7 +24,7 @@ import (
 
 // runJob is run_job. The job runs outside the session's transaction and cannot be rolled back.
 func runJob(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
-	j, err := c.Job(r.View())
+	j, err := c.Job(r.Tx.View())
 	if err != nil {
 		return nil, err
 	}
@@ -32,9 +32,9 @@ func runJob(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vect
 		return nil, err
 	}
 	switch {
-	case r.Status() == statement.Block || r.InScript() && !commitsCaller:
+	case r.Tx.Status() == statement.Block || r.InScript() && !commitsCaller:
 		return nil, sqlerr.New(sqlerr.ActiveSQLTransaction, "run_job cannot run inside a transaction block")
-	case r.IsReadOnly():
+	case r.Tx.IsReadOnly():
 		return nil, sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute run_job in a read-only transaction")
 	}
 	if commitsCaller {
@@ -52,7 +52,7 @@ func alterJob(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	if err != nil || rows[0][0].Null {
 		return rows, err
 	}
-	j, err := c.Job(r.View())
+	j, err := c.Job(r.Tx.View())
 	if err != nil {
 		return nil, err
 	}
@@ -64,8 +64,8 @@ func alterJob(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 
 // checkOwnsRows checks that the current role owns t, or the continuous aggregate that t stores.
 func checkOwnsRows(r Session, t *schema.Table) error {
-	a, err := r.Authority()
-	if of := policy.SubjectOf(r.View(), t); err == nil && !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, of.Owner) {
+	a, err := r.Identity.Authority()
+	if of := policy.SubjectOf(r.Tx.View(), t); err == nil && !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, of.Owner) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of table %s", of.Name)
 	}
 	return err
@@ -128,7 +128,7 @@ func ownChunk(r Session, q *op.Context, c *ddl.Call) (t *schema.Table, start int
 // missing, the table is still returned.
 func findChunk(r Session, q *op.Context, name string) (named *schema.Table, start int64, found bool) {
 	unquoted := strings.ReplaceAll(name, `"`, "")
-	for _, t := range r.View().Tables() {
+	for _, t := range r.Tx.View().Tables() {
 		if !strings.HasPrefix(unquoted, strings.ReplaceAll(t.Namespace+"."+t.Name+" ", `"`, "")) {
 			continue
 		}
@@ -151,7 +151,7 @@ func AddJob(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := policy.OfObject(r.View(), r.View().Object(schema.JobObject, "", named[0][0].S))
+	j := policy.OfObject(r.Tx.View(), r.Tx.View().Object(schema.JobObject, "", named[0][0].S))
 	if j.ID > schema.MaxJobID {
 		return nil, sqlerr.New(sqlerr.ProgramLimitExceeded, "the OID of the new job is too high for its ID")
 	}
@@ -162,7 +162,7 @@ func checkOwnsJob(r Session, j *policy.Job) error {
 	if j.Table != nil {
 		return checkOwnsRows(r, j.Table)
 	}
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	if err == nil && !privilege.Owns(a.View, a.Current.ID, j.Owner()) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of job %d", j.ID)
 	}

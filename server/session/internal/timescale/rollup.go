@@ -20,7 +20,7 @@ import (
 // Populate fills a continuous aggregate whose creation has just committed. Reads are correct without
 // that, so a failure is only a warning.
 func Populate(ctx context.Context, r Session, namespace, name string) error {
-	o := r.View().Object(schema.ViewObject, namespace, name)
+	o := r.Tx.View().Object(schema.ViewObject, namespace, name)
 	if o.Rollup() == nil {
 		return nil
 	}
@@ -36,7 +36,7 @@ func Populate(ctx context.Context, r Session, namespace, name string) error {
 // wait for the locks of the caller's transaction, so that one must not have run anything else,
 // or must be committed first.
 func refreshRollup(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
-	a, err := r.Authority()
+	a, err := r.Identity.Authority()
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func refreshRollup(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([
 	case !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, o.Owner):
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of continuous aggregate \"%s\"", o.Name)
 	case commitsCaller:
-	case r.HasOtherStatements() || r.HasChangedCatalog() || r.HasPendingDrops():
+	case r.Tx.HasOtherStatements() || r.Tx.HasChangedCatalog() || r.Tx.HasPendingDrops():
 		return nil, sqlerr.New(sqlerr.ActiveSQLTransaction, "refresh_continuous_aggregate() cannot run inside a transaction block")
 	}
 	rows := a.View.TableByID(o.Rollup().Rows)

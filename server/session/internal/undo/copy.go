@@ -28,7 +28,7 @@ func (s Session) keepTable(q *op.Context, c *ddl.Call) (copied *schema.Table, er
 	if err != nil {
 		return nil, err
 	}
-	moment, at, err := s.PastTime(q.Go, &ast.Const{Kind: ast.String, Raw: c.Text("as_of")})
+	moment, at, err := s.Tx.PastTime(q.Go, &ast.Const{Kind: ast.String, Raw: c.Text("as_of")})
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (s Session) keepTable(q *op.Context, c *ddl.Call) (copied *schema.Table, er
 
 // tableToCopy checks a call of keep_table, and returns its table.
 func (s Session) tableToCopy(c *ddl.Call) (*schema.Table, error) {
-	a, err := s.Authority()
+	a, err := s.Identity.Authority()
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (s Session) tableToCopy(c *ddl.Call) (*schema.Table, error) {
 
 // sourcesAt returns the descriptors with which the rows of t are read at a past timestamp.
 func (s Session) sourcesAt(t *schema.Table, at schema.Timestamp) (sources []*schema.Table, _ error) {
-	for _, source := range s.View().WithPartitions(t) {
+	for _, source := range s.Tx.View().WithPartitions(t) {
 		// What this transaction has changed has no timestamps yet.
 		committed := s.Engine.Catalog.Table(source.ID)
 		isChanged := committed == nil || committed.Version != source.Version
@@ -92,12 +92,12 @@ func (s Session) sourcesAt(t *schema.Table, at schema.Timestamp) (sources []*sch
 
 // fillCopy creates a kept table like t with the rows that past reads.
 func (s Session) fillCopy(q *op.Context, t *schema.Table, past pastReader) (*schema.Table, error) {
-	tx, err := s.TxnAtSnapshot(q.Go)
+	tx, err := s.Tx.TxnAtSnapshot(q.Go)
 	if err != nil {
 		return nil, err
 	}
 	copied := t.AsKept(schema.KeptByCopy)
-	draft, err := s.CatalogTx().Draft(q.Go, copied)
+	draft, err := s.Tx.CatalogTx().Draft(q.Go, copied)
 	if err != nil {
 		return nil, err
 	}
@@ -114,10 +114,10 @@ func (s Session) fillCopy(q *op.Context, t *schema.Table, past pastReader) (*sch
 	copied.Kept, copied.Since = new(*copied.Kept), schema.FilledEarly
 	copied.Kept.At, copied.Kept.Until = now.UnixMicro(), now.Add(cmp.Or(s.Vars.Values().KeepDropped, defaultCopyLifetime)).UnixMicro()
 	copied.SetKeptID(draft.ID)
-	if err := s.RefreshCatalog(q.Go); err != nil {
+	if err := s.Tx.RefreshCatalog(q.Go); err != nil {
 		return nil, err
 	}
-	_, err = s.ApplyChange(q.Go, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{copied}})
+	_, err = s.Tx.ApplyChange(q.Go, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{copied}})
 	return copied, err
 }
 

@@ -39,17 +39,17 @@ func parseName(view *catalog.View, text string) (tableName, error) {
 // lockFamily returns the kept table that a name means, followed by those that must return with it. They are locked
 // then, so nobody else drops them or brings them back.
 func (s Session) lockFamily(ctx context.Context, name tableName) ([]*schema.Table, error) {
-	s.CatalogTx()
+	s.Tx.CatalogTx()
 	isLocked := map[schema.TableID]bool{}
 	for {
-		if err := s.RefreshCatalog(ctx); err != nil {
+		if err := s.Tx.RefreshCatalog(ctx); err != nil {
 			return nil, err
 		}
 		root, err := s.findKept(name)
 		if err != nil {
 			return nil, err
 		}
-		a, err := s.Authority()
+		a, err := s.Identity.Authority()
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +59,7 @@ func (s Session) lockFamily(ctx context.Context, name tableName) ([]*schema.Tabl
 		}
 		for _, t := range family {
 			// If another transaction was faster, the next round sees what it has done.
-			if err := s.Txn().LockKeptTable(ctx, t.Storage(), true); err != nil && !errors.Is(err, txn.ErrTableGone) {
+			if err := s.Tx.Txn().LockKeptTable(ctx, t.Storage(), true); err != nil && !errors.Is(err, txn.ErrTableGone) {
 				return nil, err
 			}
 			isLocked[t.ID] = true
@@ -129,11 +129,11 @@ func withKeptPartitions(view *catalog.View, root *schema.Table) []*schema.Table 
 
 // findKept returns the kept table that a name means, if the current role may bring it back.
 func (s Session) findKept(name tableName) (*schema.Table, error) {
-	a, err := s.Authority()
+	a, err := s.Identity.Authority()
 	if err != nil {
 		return nil, err
 	}
-	view, path := a.View, s.SearchPath()
+	view, path := a.View, s.Identity.SearchPath()
 	if name.namespace != "" {
 		path = []string{name.namespace}
 	}

@@ -47,12 +47,12 @@ func (p *plan) removeInheritedTriggers(t *schema.Table) {
 // relink runs the statements for the links of a plan that has been carried out. One that fails only causes a
 // notice. isRenamed says that the table has come back under a new name.
 func (s Session) relink(ctx context.Context, p *plan, isRenamed bool) error {
-	p.view = s.View()
+	p.view = s.Tx.View()
 	if err := s.attach(ctx, p); err != nil {
 		return err
 	}
 	for _, k := range p.keys {
-		p.view = s.View()
+		p.view = s.Tx.View()
 		if err := s.addForeignKey(ctx, p, k, isRenamed); err != nil {
 			return err
 		}

@@ -81,7 +81,7 @@ func (s Session) lockSources(ctx context.Context, p *plan, isLocked map[schema.T
 	}
 	for _, t := range tables {
 		if !isLocked[t.Storage()] {
-			if err := s.Txn().ChangeTable(ctx, t.Storage()); err != nil && !errors.Is(err, txn.ErrTableGone) {
+			if err := s.Tx.Txn().ChangeTable(ctx, t.Storage()); err != nil && !errors.Is(err, txn.ErrTableGone) {
 				return false, err
 			}
 			isLocked[t.Storage()], isOutdated = true, true

@@ -28,6 +28,9 @@ import (
 // Session is the session on whose behalf this package works.
 type Session struct {
 	Runner
+	Tx        Transaction
+	Identity  Identity
+	Plans     Plans
 	Engine    *statement.Engine
 	Vars      *settings.Variables
 	Sequences *sequence.Session
@@ -36,24 +39,36 @@ type Session struct {
 
 // Runner is the part of statement.Runner that this package uses.
 type Runner interface {
-	ApplyChange(ctx context.Context, c *schema.Change) (*schema.Change, error)
-	Authority() (*statement.Authority, error)
-	BeginWrite(command string) error
-	CatalogTx() *catalog.Tx
 	EnterCall(q *op.Context, name string) (leave func(), err error)
 	Nested(run func() error) error
 	Notice(e *sqlerr.Error)
-	OpenDrafts(ctx context.Context) error
-	PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at schema.Timestamp, err error)
-	PlanOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options
-	RefreshCatalog(ctx context.Context) error
-	SearchPath() []string
 	Translate(err error) error
 	Try(ctx context.Context, body func() error) (caught *sqlerr.Error, err error)
+	ValuesNow() *value.Settings
+}
+
+// Transaction is the part of statement.Transaction that this package uses.
+type Transaction interface {
+	ApplyChange(ctx context.Context, c *schema.Change) (*schema.Change, error)
+	BeginWrite(command string) error
+	CatalogTx() *catalog.Tx
+	OpenDrafts(ctx context.Context) error
+	PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at schema.Timestamp, err error)
+	RefreshCatalog(ctx context.Context) error
 	Txn() *txn.Txn
 	TxnAtSnapshot(ctx context.Context) (*txn.Txn, error)
-	ValuesNow() *value.Settings
 	View() *catalog.View
+}
+
+// Identity is the part of statement.Identity that this package uses.
+type Identity interface {
+	Authority() (*statement.Authority, error)
+	SearchPath() []string
+}
+
+// Plans is the part of statement.Plans that this package uses.
+type Plans interface {
+	Options(view *catalog.View, given []types.Type, values *value.Settings) planner.Options
 }
 
 // Call computes one of the functions for which function.Undoes holds. Each returns the name of a table.
@@ -67,7 +82,7 @@ func Call(s Session, q *op.Context, sig *function.Signature, argTypes []types.Ty
 		return nil, err
 	}
 	defer leave()
-	if err := s.BeginWrite(sig.Name + "()"); err != nil {
+	if err := s.Tx.BeginWrite(sig.Name + "()"); err != nil {
 		return nil, err
 	}
 	compute := s.undrop

@@ -23,15 +23,15 @@ func (s Session) undrop(q *op.Context, c *ddl.Call) (*schema.Table, error) {
 	if !c.Given("table_name") {
 		return nil, errNull("table_name")
 	}
-	name, err := parseName(s.View(), c.Text("table_name"))
+	name, err := parseName(s.Tx.View(), c.Text("table_name"))
 	var newName tableName
 	if err == nil && c.Given("new_name") {
-		newName, err = parseName(s.View(), c.Text("new_name"))
+		newName, err = parseName(s.Tx.View(), c.Text("new_name"))
 	}
 	if err != nil {
 		return nil, err
 	}
-	if t := returnedAs(s.View(), name); t != nil && newName.name == "" {
+	if t := returnedAs(s.Tx.View(), name); t != nil && newName.name == "" {
 		s.Notice(notice("table %s is back already", qualified(t)))
 		return t, nil
 	}
@@ -74,7 +74,7 @@ func (s Session) planUndrop(ctx context.Context, name, newName tableName, isLock
 	if err != nil {
 		return nil, err
 	}
-	a, err := s.Authority()
+	a, err := s.Identity.Authority()
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (s Session) planUndrop(ctx context.Context, name, newName tableName, isLock
 
 // bindingOptions returns the options for binding stored SQL in a catalog.
 func (s Session) bindingOptions(view *catalog.View) resolve.Options {
-	o := s.PlanOptions(view, nil, s.ValuesNow())
+	o := s.Plans.Options(view, nil, s.ValuesNow())
 	options := resolve.Options{Catalog: o.Catalog, View: view, Database: o.Database, Values: o.Values, Level: o.Level, Check: o.Check, Evaluate: o.Evaluate}
 	options.Values = resolve.New(options).FixedValues(view)
 	return options
@@ -110,7 +110,7 @@ func (s Session) bindingOptions(view *catalog.View) resolve.Options {
 
 // bringBack carries out a plan, except for its links to other tables.
 func (s Session) bringBack(q *op.Context, p *plan) error {
-	tx, err := s.TxnAtSnapshot(q.Go)
+	tx, err := s.Tx.TxnAtSnapshot(q.Go)
 	if err != nil {
 		return err
 	}
@@ -125,19 +125,19 @@ func (s Session) bringBack(q *op.Context, p *plan) error {
 	}
 	change := p.change
 	change.Objects = slices.Concat(change.Objects, p.reclaimed)
-	if _, err := s.ApplyChange(q.Go, &change); err != nil {
+	if _, err := s.Tx.ApplyChange(q.Go, &change); err != nil {
 		return err
 	}
-	if err := s.OpenDrafts(q.Go); err != nil {
+	if err := s.Tx.OpenDrafts(q.Go); err != nil {
 		return err
 	}
 	if o := p.rollup(); o != nil {
-		return s.Engine.Rollups.Resume(q.Go, tx, s.View(), o.ID)
+		return s.Engine.Rollups.Resume(q.Go, tx, s.Tx.View(), o.ID)
 	}
 	for _, id := range sortedKeys(p.objects) {
 		isCreated := slices.ContainsFunc(p.change.Objects, func(o *schema.Object) bool { return o.ID == p.ids[id] })
 		if isCreated && p.objects[id].Sequence != nil {
-			if err := s.setSequence(q.Go, s.View().ObjectByID(p.ids[id]), p.positions[id]); err != nil {
+			if err := s.setSequence(q.Go, s.Tx.View().ObjectByID(p.ids[id]), p.positions[id]); err != nil {
 				return err
 			}
 		}
