@@ -26,7 +26,7 @@ func (db *DB) Check(ctx context.Context, tbl *schema.Table, derive Derive, repor
 	if err != nil {
 		return 0, err
 	}
-	node := check.Node{Data: db.opts.Data, Rows: db.opts.Host.Rows(), Groups: db.opts.Host.Groups(), View: t.view}
+	node := check.Node{Data: db.opts.Data, Rows: db.opts.Host.Rows(), Groups: db.opts.Host.Groups(), View: t.Snapshot.view}
 	return check.Table(ctx, node, tbl, codec, &checkedRows{w: t.table(tbl, codec), derive: derive}, report)
 }
 
@@ -103,7 +103,7 @@ func (c *checkedRows) ids() []uint64 {
 func (c *checkedRows) EachEntry(f func(index schema.TableID, key, value []byte)) {
 	w, at := c.w, &c.at
 	if w.route.KeyCheck != layout.NoKey && !w.route.ChecksKeys(w.route.closed, at.shard) && w.route.closed.Bounds(at.shard) == nil {
-		home, _ := w.t.view.Shard(w.route.keyShard(w.route.KeyPlace(at.place(), at.rowKey)))
+		home, _ := w.t.Snapshot.view.Shard(w.route.keyShard(w.route.KeyPlace(at.place(), at.rowKey)))
 		c.key = append(keys.AppendRowPrefix(c.key[:0], home.Group, home.ID), at.rowKey...)
 		c.value = mvcc.AppendStub(c.value[:0], at.shard)
 		f(0, c.key, c.value)

@@ -30,11 +30,11 @@ func (db *DB) KeysAgree(ctx context.Context, tbl *schema.Table, derive Derive) (
 	if err != nil {
 		return false, err
 	}
-	for _, id := range t.view.AllGroups(tbl.Storage()) {
+	for _, id := range t.Snapshot.view.AllGroups(tbl.Storage()) {
 		if err := db.leader(id).Call(ctx, remotescan.Method(methodHashKeys), func(w *wire.Writer) {
 			w.Uint(uint64(tbl.Storage()))
-			w.Uint(uint64(t.readTS))
-			w.Int(t.view.Rev())
+			w.Uint(uint64(t.Snapshot.readTS))
+			w.Int(t.Snapshot.view.Rev())
 		}, func(r *wire.Reader) { have += r.Uint() }); err != nil {
 			return false, txnerr.FromGroup(err)
 		}

@@ -35,11 +35,11 @@ func (w *table) appendClosedKeys(dst []closedKey, at layout.Place, rows []uint16
 		var shard schema.Shard
 		for _, row := range rows {
 			key := w.enc.Key(int(row))
-			if us, _ := w.route.RowTime(w.enc.Columns()[w.tbl.Time], int(row)); !bounds[i].Admit(w.t.readTS, key, us) {
+			if us, _ := w.route.RowTime(w.enc.Columns()[w.tbl.Time], int(row)); !bounds[i].Admit(w.t.Snapshot.readTS, key, us) {
 				continue
 			}
 			if shard.ID != id {
-				shard, _ = w.t.view.Shard(id)
+				shard, _ = w.t.Snapshot.view.Shard(id)
 			}
 			dst = append(dst, closedKey{row, shard, append(keys.AppendRowPrefix(nil, shard.Group, id), key...)})
 		}
@@ -55,7 +55,7 @@ func (w *table) announceClosing(ctx context.Context, id schema.ShardID) error {
 	if w.hasAnnounced || !slices.ContainsFunc(bounds, func(b cluster.KeyBounds) bool { return b.Since == 0 }) {
 		return nil
 	}
-	err := w.t.db.announce(ctx, w.t.view.PlacementRev())
+	err := w.t.db.announce(ctx, w.t.Snapshot.view.PlacementRev())
 	w.hasAnnounced = err == nil
 	return err
 }
@@ -86,7 +86,7 @@ func (w *table) takenInClosed(ctx context.Context, runs []run) (map[uint16][]byt
 		if err == nil {
 			err = k.flush(ctx)
 		}
-		if err = w.t.optional(err); err == nil {
+		if err = w.t.RowLocks.optional(err); err == nil {
 			found, err = w.committedInClosed(ctx, found)
 		}
 	}
@@ -153,7 +153,7 @@ func (w *table) probeClosed(ctx context.Context, seek *remotescan.Prober, wanted
 	for _, k := range wanted {
 		ts, value, ok, err := seek.Newest(k.locator)
 		if err == nil && ok && len(value) == 0 {
-			err = w.t.removed(w.tbl, ts)
+			err = w.t.RowLocks.removed(w.tbl, ts)
 		}
 		if err != nil {
 			return nil, err

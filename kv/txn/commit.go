@@ -32,6 +32,20 @@ const (
 	recentStamp = 100 * time.Millisecond
 )
 
+// Committer is the part of a Txn that runs the commit protocol, once Txn.Commit has chosen one or two phases.
+// It owns what the commit has yet to check, and its outcome.
+type Committer struct {
+	txn *Txn
+	// references has the locators of the rows that the commit must check; see ReferAtCommit.
+	references [][]byte
+	// settleLater tries once more to end a commit of unknown outcome, and reports whether it is over.
+	settleLater func(context.Context) bool
+	// xid is what Carry was given. committedAt is the commit timestamp, or an upper bound of it if
+	// the outcome is unknown.
+	xid         *XID
+	committedAt schema.Timestamp
+}
+
 // participant is a group in which a transaction has writes.
 type participant struct {
 	list   *writebuf.Buffer
@@ -64,7 +78,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx)
 		return ErrConflict
 	}
-	parts, err := t.finish()
+	parts, err := t.Committer.finish()
 	if err != nil {
 		_ = t.abandon(ctx)
 		return txnerr.FromGroup(err)
@@ -72,14 +86,14 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	if len(parts) > 0 {
 		admission.StepAside(ctx) // most of what follows is a wait for the log
 	}
-	held, err := t.heldLocks(publish != nil)
+	held, err := t.RowLocks.held(publish != nil)
 	switch {
 	case err != nil || len(held) == 0:
 	case publish != nil:
-		publish = t.confirmBefore(publish, held)
+		publish = t.Committer.confirmBefore(publish, held)
 	case len(parts) == 0:
 		// No anchor will confirm them.
-		err = t.commitError(liveness.Confirm(ctx, t.db.router, held))
+		err = t.Committer.commitError(liveness.Confirm(ctx, t.db.router, held))
 	}
 	if err != nil {
 		_ = t.abandon(ctx)
@@ -88,11 +102,11 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	// A transaction without writes is serialized at its snapshot, and CommitWith has validated already.
 	var reads *readset.Validator
 	if len(parts) > 0 && publish == nil {
-		if reads = t.newValidator(); reads != nil && readsOnlyWrittenRows(reads, parts) {
+		if reads = t.Committer.newValidator(); reads != nil && readsOnlyWrittenRows(reads, parts) {
 			reads = nil
 		}
 	}
-	if t.references != nil && (reads != nil || publish != nil) {
+	if t.Committer.references != nil && (reads != nil || publish != nil) {
 		_ = t.abandon(ctx)
 		return ErrConflict // such a commit would not check them
 	}
@@ -125,7 +139,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 			err = publish(ctx, with)
 		}
 		if errors.Is(err, ErrUnknown) {
-			t.endUnknown(true)
+			t.Committer.endUnknown(true)
 		} else {
 			_ = t.abandon(ctx)
 		}
@@ -134,15 +148,15 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx) // there is nothing that could fail to commit
 		return nil
 	case onePhase:
-		if err = t.commitOne(ctx, parts[0], &local); err != nil {
+		if err = t.Committer.commitOne(ctx, parts[0], &local); err != nil {
 			local.giveBack(t.Reliance)
 		}
 	default:
-		err = t.commitTwo(ctx, parts, held, reads, publish)
+		err = t.Committer.commitTwo(ctx, parts, held, reads, publish)
 	}
-	err = t.provisional.afterCommit(ctx, t.explainDuplicate(ctx, err))
+	err = t.provisional.afterCommit(ctx, t.Committer.explainDuplicate(ctx, err))
 	if errors.Is(err, ErrUnknown) {
-		t.endUnknown(publish != nil)
+		t.Committer.endUnknown(publish != nil)
 	} else {
 		t.end()
 	}
@@ -151,10 +165,10 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 
 // confirmBefore returns a publish function that first confirms locks. No anchor can refuse a commit
 // with DDL, so the last chance is just before its commit point, after Prepare has waited for others.
-func (t *Txn) confirmBefore(publish func(context.Context, With) error, held []replica.HeldLocks) func(context.Context, With) error {
+func (cm *Committer) confirmBefore(publish func(context.Context, With) error, held []replica.HeldLocks) func(context.Context, With) error {
 	return func(ctx context.Context, with With) error {
-		if err := liveness.Confirm(ctx, t.db.router, held); err != nil {
-			return t.commitError(err)
+		if err := liveness.Confirm(ctx, cm.txn.db.router, held); err != nil {
+			return cm.commitError(err)
 		}
 		return publish(ctx, with)
 	}
@@ -167,10 +181,12 @@ const lingerFor = 2 * time.Minute
 // endUnknown ends a transaction whose commit may yet take effect. In a cluster, what that commit
 // relies on stays until the transaction is certainly over: its locks, and its hold on the safepoint.
 // With DDL that is when this coordinator has died.
-func (t *Txn) endUnknown(withDDL bool) {
+func (cm *Committer) endUnknown(withDDL bool) {
+	t := cm.txn
 	t.indexes = nil // a table may have them
-	t.committedAt = schema.Timestamp(time.Now().Add(lingerFor).UnixMilli()) << schema.LogicalBits
-	if !t.db.shared() || !withDDL && t.settleLater == nil {
+	// The commit may come at any time until the groups refuse it, so only this bound is known.
+	cm.committedAt = schema.Timestamp(time.Now().Add(lingerFor).UnixMilli()) << schema.LogicalBits
+	if !t.db.shared() || !withDDL && cm.settleLater == nil {
 		t.end()
 		return
 	}
@@ -185,7 +201,7 @@ func (t *Txn) endUnknown(withDDL bool) {
 	t.db.peers.loops.Go(func() {
 		ctx, cancel := context.WithTimeout(t.db.halted, lingerFor)
 		defer cancel()
-		for ctx.Err() == nil && !t.settleLater(ctx) {
+		for ctx.Err() == nil && !cm.settleLater(ctx) {
 			time.Sleep(resolvePause)
 		}
 		t.end()
@@ -194,7 +210,8 @@ func (t *Txn) endUnknown(withDDL bool) {
 
 // finish stages what has to be staged and returns the participants in order of their
 // groups. The lists that are empty, because of a savepoint, are not among them.
-func (t *Txn) finish() ([]participant, error) {
+func (cm *Committer) finish() ([]participant, error) {
+	t := cm.txn
 	if len(t.buffered.Buffers) == 0 {
 		return nil, nil
 	}
@@ -206,7 +223,7 @@ func (t *Txn) finish() ([]participant, error) {
 		parts[i].list = l
 	}
 	var err error
-	if len(parts) == 1 {
+	if len(parts) == 1 { // as in most transactions, which so need no goroutine
 		err = parts[0].finish()
 	} else {
 		var all errgroup.Group
@@ -224,12 +241,13 @@ func (t *Txn) finish() ([]participant, error) {
 }
 
 // write returns what a group is told of the transaction.
-func (t *Txn) write(p participant, attempt schema.Timestamp) replica.Write {
+func (cm *Committer) write(p participant, attempt schema.Timestamp) replica.Write {
+	t := cm.txn
 	w := replica.Write{
-		Txn: t.id, ReadTS: t.readTS, AttemptTS: attempt, Staged: p.staged, WriteSet: p.rest, Tables: t.versions(),
+		Txn: t.id, ReadTS: t.Snapshot.readTS, AttemptTS: attempt, Staged: p.staged, WriteSet: p.rest, Tables: cm.versions(),
 		Session: t.Session, LockTimeout: t.Timeout, Again: t.CallerRetries,
 	}
-	for _, l := range t.locked {
+	for _, l := range t.RowLocks.groups {
 		if l.group == p.list.Group {
 			w.LockTerm = l.term
 		}
@@ -238,7 +256,8 @@ func (t *Txn) write(p participant, attempt schema.Timestamp) replica.Write {
 }
 
 // versions returns the tables written that others may have changed.
-func (t *Txn) versions() (list []replica.TableVersion) {
+func (cm *Committer) versions() (list []replica.TableVersion) {
+	t := cm.txn
 	for id, tb := range t.tables {
 		if tb.isWritten && !t.guarded && !t.isChanging(id) {
 			list = append(list, replica.TableVersion{Table: tb.tbl.ID, Version: tb.version})
@@ -249,15 +268,17 @@ func (t *Txn) versions() (list []replica.TableVersion) {
 
 // attempt returns the timestamp by which groups tell whether they may have forgotten
 // the transaction. It precedes any request that could commit it.
-func (t *Txn) attempt(ctx context.Context, anchor *route.Group) (schema.Timestamp, error) {
+func (cm *Committer) attempt(ctx context.Context, anchor *route.Group) (schema.Timestamp, error) {
+	t := cm.txn
 	if t.guest != nil {
 		return t.guest.announce(ctx, t, anchor)
 	}
-	return t.freshAttempt(ctx)
+	return cm.freshAttempt(ctx)
 }
 
 // freshAttempt returns a recent timestamp.
-func (t *Txn) freshAttempt(ctx context.Context) (schema.Timestamp, error) {
+func (cm *Committer) freshAttempt(ctx context.Context) (schema.Timestamp, error) {
+	t := cm.txn
 	if t.lastStamp != 0 && time.Since(t.stamped) < recentStamp {
 		return t.lastStamp, nil
 	}
@@ -265,45 +286,48 @@ func (t *Txn) freshAttempt(ctx context.Context) (schema.Timestamp, error) {
 }
 
 // commitOne commits a transaction of one group.
-func (t *Txn) commitOne(ctx context.Context, p participant, local *localCommit) error {
-	attempt, err := t.attempt(ctx, p.list.Group)
-	r := replica.CommitRequest{Write: t.write(p, attempt), References: t.references}
+func (cm *Committer) commitOne(ctx context.Context, p participant, local *localCommit) error {
+	t := cm.txn
+	attempt, err := cm.attempt(ctx, p.list.Group)
+	r := replica.CommitRequest{Write: cm.write(p, attempt), References: cm.references}
 	if t.provisional.amend(&r); err == nil {
 		err = local.amend(&r)
 	}
 	if err == nil {
-		t.committedAt, err = p.list.Group.Commit(ctx, r)
+		cm.committedAt, err = p.list.Group.Commit(ctx, r)
 		if (t.provisional != nil || t.guest != nil) && errors.Is(err, replica.ErrExpired) {
 			// The attempt's timestamp was not fresh. No earlier copy of this request exists, so it has not committed.
 			err = errStale
 		}
 		if errors.Is(err, replica.ErrUnknown) {
 			var o replica.Outcome
-			o, err = t.learn(p.list.Group, attempt, func(limited context.Context) (replica.Outcome, error) {
+			o, err = cm.learn(p.list.Group, attempt, func(limited context.Context) (replica.Outcome, error) {
 				if ctx.Err() != nil { // the request may have been waiting for a lock, and must not do so again
 					return replica.Outcome{}, context.Cause(ctx)
 				}
 				ts, err := p.list.Group.Commit(limited, r)
 				return replica.Outcome{Committed: true, TS: ts}, err
 			})
-			t.committedAt = o.TS
+			cm.committedAt = o.TS
 		} else if err == nil { // which has released the locks there
-			t.locked = slices.DeleteFunc(t.locked, func(l lockedGroup) bool { return l.group == p.list.Group && l.term != 0 })
+			t.RowLocks.groups = slices.DeleteFunc(t.RowLocks.groups, func(l lockedGroup) bool { return l.group == p.list.Group && l.term != 0 })
 			if !t.db.shared() { // otherwise a copy of the request may still be on its way
 				p.list.Recycle()
 			}
 		}
 	}
+	// The commit may yet arrive, and then needs its staged writes.
 	if errors.Is(err, ErrUnknown) {
 		return err
 	}
-	t.releaseOthers(ctx, p, err == nil)
-	return t.commitError(err)
+	cm.releaseOthers(ctx, p, err == nil)
+	return cm.commitError(err)
 }
 
 // releaseOthers gives back what groups hold for a transaction that has not committed
 // there: reservations and chunks.
-func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) {
+func (cm *Committer) releaseOthers(ctx context.Context, p participant, committed bool) {
+	t := cm.txn
 	var groups []*route.Group
 	for _, l := range t.buffered.Buffers {
 		if l.NeedsRelease() && (l != p.list || !committed) {
@@ -319,7 +343,8 @@ func (t *Txn) releaseOthers(ctx context.Context, p participant, committed bool) 
 // commitTwo commits a transaction of several groups: all promise, then the anchor
 // decides, then all carry it out, which nobody waits for. With publish, that decides.
 // reads, unless nil, is validated at the commit timestamp.
-func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *readset.Validator, publish func(ctx context.Context, with With) error) error {
+func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *readset.Validator, publish func(ctx context.Context, with With) error) error {
+	t := cm.txn
 	ids := make([]schema.GroupID, len(parts))
 	groups := make([]*route.Group, len(parts))
 	for i, p := range parts {
@@ -332,17 +357,17 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 			others = append(others, l.Group)
 		}
 	}
-	anchor := t.chooseAnchor(groups)
+	anchor := cm.chooseAnchor(groups)
 	// DDL, and the checks of reads and of references, need a commit timestamp that has already come.
 	// Nobody reads what a guarded transaction writes.
-	isScheduled := publish == nil && reads == nil && t.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge)
-	attempt, err := t.attempt(ctx, anchor)
+	isScheduled := publish == nil && reads == nil && cm.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge)
+	attempt, err := cm.attempt(ctx, anchor)
 	if err == nil {
-		err = t.prepare(ctx, parts, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)
+		err = cm.prepare(ctx, parts, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)
 	}
 	var scheduled *scheduledCommit
 	if err == nil && isScheduled {
-		scheduled, err = t.book(ctx, parts)
+		scheduled, err = cm.book(ctx, parts)
 	}
 	if err != nil {
 		// Nobody but this coordinator could commit it, and it never will.
@@ -350,10 +375,10 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		if errors.Is(err, replica.ErrExpired) { // it has waited too long for locks
 			return errors.Join(ErrConflict, err)
 		}
-		return t.commitError(err)
+		return cm.commitError(err)
 	}
 	if publish != nil {
-		return t.publish(ctx, publish, resolution{txn: t.id, anchor: anchor, groups: groups, others: others})
+		return cm.publish(ctx, publish, resolution{txn: t.id, anchor: anchor, groups: groups, others: others})
 	}
 	// From here on a cancelled statement does not stop the commit.
 	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
@@ -361,8 +386,8 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	request := replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Commit: true, Held: held}
 	if reads != nil {
 		request.Validate = reads.Validate
-	} else if t.references != nil {
-		request.Validate = t.referenceCheck()
+	} else if cm.references != nil {
+		request.Validate = cm.referenceCheck()
 	}
 	if isScheduled {
 		request.Booked = scheduled.ts
@@ -370,7 +395,7 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	decide := func(ctx context.Context) (replica.Outcome, error) { return anchor.DecideWith(ctx, request) }
 	o, err := decide(ctx)
 	if errors.Is(err, replica.ErrUnknown) {
-		o, err = t.learn(anchor, attempt, decide)
+		o, err = cm.learn(anchor, attempt, decide)
 	}
 	if isScheduled {
 		err = scheduled.finish(o, err)
@@ -380,12 +405,12 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		return err // the groups' sweepers carry out what was decided
 	case err != nil:
 		t.db.abort(t.id, anchor, append(groups, others...))
-		return t.commitError(reads.Explain(err))
+		return cm.commitError(reads.Explain(err))
 	case !o.Committed:
 		t.db.abort(t.id, anchor, append(groups, others...))
 		return ErrConflict
 	}
-	t.committedAt = o.TS
+	cm.committedAt = o.TS
 	if j := (resolution{t.id, o, anchor, groups, others}); isScheduled || len(parts) == 1 && t.db.isLarge(parts[0]) {
 		t.db.resolver.run(j) // as in one phase, the time counts for this statement and not for the next
 	} else {
@@ -395,13 +420,13 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 }
 
 // chooseAnchor returns the participant whose log decides the commit.
-func (t *Txn) chooseAnchor(groups []*route.Group) *route.Group {
-	if records := t.buffered.RecordBuffer(); records != nil {
+func (cm *Committer) chooseAnchor(groups []*route.Group) *route.Group {
+	if records := cm.txn.buffered.RecordBuffer(); records != nil {
 		return records.Group // only this group knows how many timestamps the commit needs
 	}
 	// The anchor releases its row locks with the decision, a Raft round before the other participants.
 	// Programs lock their most contended rows last, so that group gains most.
-	for _, l := range slices.Backward(t.locked) {
+	for _, l := range slices.Backward(cm.txn.RowLocks.groups) {
 		if l.term != 0 && slices.Contains(groups, l.group) {
 			return l.group
 		}
@@ -410,13 +435,13 @@ func (t *Txn) chooseAnchor(groups []*route.Group) *route.Group {
 }
 
 // prepare asks all groups for their promise, and returns the first refusal.
-func (t *Txn) prepare(ctx context.Context, parts []participant, common replica.PrepareRequest, attempt schema.Timestamp) error {
+func (cm *Committer) prepare(ctx context.Context, parts []participant, common replica.PrepareRequest, attempt schema.Timestamp) error {
 	errs := make([]error, len(parts))
 	var wg sync.WaitGroup
 	for i, p := range parts {
 		wg.Go(func() {
 			r := common
-			r.Write = t.write(p, attempt)
+			r.Write = cm.write(p, attempt)
 			errs[i] = p.list.Group.Prepare(ctx, r)
 		})
 	}
@@ -439,7 +464,9 @@ func (t *Txn) prepare(ctx context.Context, parts []participant, common replica.P
 // A refusal of the repetition does not settle the matter, because the first copy may still arrive
 // and find its locks free. So the transaction is then aborted explicitly, and the first decision in
 // the group's log counts.
-func (t *Txn) learn(g *route.Group, attempt schema.Timestamp, again func(context.Context) (replica.Outcome, error)) (replica.Outcome, error) {
+func (cm *Committer) learn(g *route.Group, attempt schema.Timestamp, again func(context.Context) (replica.Outcome, error)) (replica.Outcome, error) {
+	t := cm.txn
+	// The outcome matters even if the client has gone, so its context does not count.
 	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
 	defer cancel()
 	abort := func(ctx context.Context) (replica.Outcome, error) {
@@ -464,7 +491,8 @@ func (t *Txn) learn(g *route.Group, attempt schema.Timestamp, again func(context
 				continue
 			case <-ctx.Done():
 			}
-			t.settleLater = func(ctx context.Context) bool {
+			// The client hears ErrUnknown now. endUnknown keeps the locks, and goes on trying.
+			cm.settleLater = func(ctx context.Context) bool {
 				_, err := abort(ctx)
 				return err == nil || hopeless(err)
 			}
@@ -474,7 +502,7 @@ func (t *Txn) learn(g *route.Group, attempt schema.Timestamp, again func(context
 }
 
 // commitError says in this package's words why a group refused.
-func (t *Txn) commitError(err error) error {
+func (cm *Committer) commitError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -482,12 +510,12 @@ func (t *Txn) commitError(err error) error {
 	var conflict *replica.ConflictError
 	switch {
 	case errors.As(err, &dup):
-		if tb := t.tables[dup.Shard.Table]; tb != nil {
+		if tb := cm.txn.tables[dup.Shard.Table]; tb != nil {
 			return tb.duplicateAt(dup)
 		}
 		return ErrDuplicateKey
 	case errors.As(err, &conflict):
-		if tb := t.tables[conflict.Shard.Table]; tb != nil {
+		if tb := cm.txn.tables[conflict.Shard.Table]; tb != nil {
 			e := &ConflictError{Table: tb.tbl}
 			if !conflict.Index {
 				e.Key = keyDatums(tb.codec, conflict.Key)

@@ -42,7 +42,7 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 // It takes the locks at once if the caller would otherwise take them out of the batch's order.
 func (t *Txn) ConflictsForUpdate(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, s replica.Strength, dst *vector.Builder) error {
 	first := dst.Len()
-	if err := t.Conflicts(ctx, tbl, index, b, dst); err != nil || !t.locksInOrder(b) {
+	if err := t.Conflicts(ctx, tbl, index, b, dst); err != nil || !t.RowLocks.locksInOrder(b) {
 		return err
 	}
 	w := t.tables[tbl.Storage()] // which has the rows of b loaded
@@ -54,14 +54,14 @@ func (t *Txn) ConflictsForUpdate(ctx context.Context, tbl *schema.Table, index s
 }
 
 // locksInOrder reports whether the keys of a batch are locked ahead of their inserts.
-func (t *Txn) locksInOrder(b *vector.Batch) bool {
-	return t.Early && b.Count() > 1 && t.inserted < earlyInserts
+func (rl *RowLocks) locksInOrder(b *vector.Batch) bool {
+	return rl.txn.Early && b.Count() > 1 && rl.inserted < earlyInserts
 }
 
 // LockNewKeys is for a caller that skips conflicting rows, and is about to insert those of b. It locks their
 // keys in some indexes if the inserts would take those locks out of the batch's order.
 func (t *Txn) LockNewKeys(ctx context.Context, tbl *schema.Table, indexes []schema.TableID, b *vector.Batch) error {
-	if t.statementLocks.skipsConflicts = true; !t.locksInOrder(b) || t.outdated {
+	if t.RowLocks.statement.skipsConflicts = true; !t.RowLocks.locksInOrder(b) || t.outdated {
 		return nil
 	}
 	w, err := t.writes(ctx, tbl)
@@ -162,7 +162,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		if err != nil {
 			return err
 		}
-		t.view = view
+		t.Snapshot.view = view
 	}
 	w.load(b, rows)
 	if err := w.checkNotExpired(ctx, rows); err != nil {
@@ -177,7 +177,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	own := &writebuf.Lookup{}
 	seek := t.statement().newProber(tbl.Storage())
 	// An index that was rebuilt after the snapshot has only later entries. Their rows tell whether they are too new.
-	isRebuilt := at >= 0 && w.entries.list[at].Since > t.readTS && t.db.knowsLockPurposes()
+	isRebuilt := at >= 0 && w.entries.list[at].Since > t.Snapshot.readTS && t.db.knowsLockPurposes()
 	if isRebuilt {
 		if seek, err = w.newKeyProber(ctx); err != nil {
 			return err
@@ -209,7 +209,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		}
 		moved := first == nil || h != home
 		if moved {
-			home, first = h, t.view.Slice(tbl.Storage(), h.Start, h.Partition)
+			home, first = h, t.Snapshot.view.Slice(tbl.Storage(), h.Start, h.Partition)
 			if at < 0 {
 				first = first[min(len(first), int(w.route.keyShard(h).Sequence)):]
 			}
@@ -260,7 +260,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	}
 	got, err := w.watch(ctx, slices.DeleteFunc(wanted, func(k orderedKey) bool { return k.home != nil }))
 	if err == nil && slices.ContainsFunc(got, isChanged) {
-		err = t.overtaken(&ConflictError{Table: tbl})
+		err = t.RowLocks.overtaken(&ConflictError{Table: tbl})
 	}
 	return err
 }
@@ -295,7 +295,7 @@ func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed
 			case written.Found && written.Unseen:
 				d = vector.StringDatum("")
 			case indexed:
-				l, err := indexkey.AppendLocator(nil, w.t.view, locators[i], value)
+				l, err := indexkey.AppendLocator(nil, w.t.Snapshot.view, locators[i], value)
 				if err != nil {
 					return err
 				}
@@ -305,7 +305,7 @@ func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed
 				if err != nil {
 					return err
 				}
-				if s, ok := w.t.view.CurrentShard(id); ok && s.State.Live() {
+				if s, ok := w.t.Snapshot.view.CurrentShard(id); ok && s.State.Live() {
 					d = vector.StringDatum(string(append(keys.AppendRowPrefix(nil, s.Group, s.ID), w.enc.Key(int(row))...)))
 				}
 			default:
@@ -313,8 +313,8 @@ func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed
 			}
 		}
 		// The caller goes on to insert a key that is free, and the commit checks that write.
-		if d.S != "" && w.t.recordsReads(w.tbl) {
-			w.t.reads.AddRow(w.tbl.Storage(), []byte(d.S))
+		if d.S != "" && w.t.Snapshot.recordsReads(w.tbl) {
+			w.t.Snapshot.reads.AddRow(w.tbl.Storage(), []byte(d.S))
 		}
 		if err := dst.AppendDatums([]vector.Datum{d}); err != nil {
 			return err

@@ -13,6 +13,16 @@
 //	leadertask  orders to the leaders: drop, pack, compact        upkeep.go
 //	cleanup     removes old versions, shards and old slices       upkeep.go, expire.go
 //
+// # The parts of a Txn
+//
+// [Txn] itself begins statements, scans, writes, locks tables, and ends. Callers name the part that has
+// the rest, as in t.Snapshot.ReadTS.
+//
+//   - [Snapshot] says what a statement sees (snapshot.go, export.go, hold.go, since.go).
+//   - [RowLocks] keeps track of row locks (lock.go, lock_order.go, keylock.go).
+//   - [Committer] runs the commit protocol (commit.go, publish.go, validate.go).
+//   - [Loans] lends the transaction to another node (loan.go, loan_codec.go).
+//
 // # In a cluster
 //
 // Every node has one DB, which coordinates the transactions of that node's clients. It calls the

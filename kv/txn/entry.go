@@ -202,7 +202,7 @@ func (w *table) judge(own *keySet, seek *remotescan.Prober, cols []*vector.Vecto
 					return w.entryTaken(x, cols, int(r), true)
 				}
 				if ok {
-					if err := w.t.removed(w.tbl, ts); err != nil {
+					if err := w.t.RowLocks.removed(w.tbl, ts); err != nil {
 						return err
 					}
 				}
@@ -236,7 +236,7 @@ func (w *table) entryTaken(x *indexkey.Index, cols []*vector.Vector, row int, ot
 		ds = append(ds, vector.At(cols[k.Column], row))
 	}
 	if others && w.inserting && w.arbiters[x.ID] {
-		return w.t.overtaken(&ConflictError{Table: w.tbl})
+		return w.t.RowLocks.overtaken(&ConflictError{Table: w.tbl})
 	}
 	return &DuplicateKeyError{Table: w.tbl, Index: x.Index, Key: ds, Row: row, InBatch: true}
 }
@@ -340,8 +340,8 @@ func (w *table) dropEntry(ctx context.Context, own *keySet, x *indexkey.Index, r
 		key = append(key, r.rowKey...)
 		w.entries.key = key // keeps the memory for the next row
 	}
-	check := mvcc.None                                                   // the row has one
-	if judged && x.State == schema.IndexReady && x.Since <= w.t.readTS { // else the entry may be newer than its row
+	check := mvcc.None                                                            // the row has one
+	if judged && x.State == schema.IndexReady && x.Since <= w.t.Snapshot.readTS { // else the entry may be newer than its row
 		check = mvcc.Unchanged
 	}
 	return w.putEntry(l, shard, mvcc.Retract, check, key, nil)

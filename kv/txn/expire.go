@@ -53,7 +53,7 @@ func (db *DB) checkUnwritten(ctx context.Context, tbl *schema.Table, from, befor
 	if err := reader.Statement(ctx); err != nil {
 		return err
 	}
-	changed, err := reader.ChangedSince(ctx, tbl, from, before, since)
+	changed, err := reader.Snapshot.ChangedSince(ctx, tbl, from, before, since)
 	if err == nil && len(changed.Ranges) > 0 {
 		return ErrWritten
 	}
@@ -145,6 +145,6 @@ func (r trimReader) BeginDelete(ctx context.Context, tbl *schema.Table) (cleanup
 	tx := r.db.Begin(ReadCommitted)
 	tx.guarded, tx.buffered.IsUnlimited = true, true // a slice cannot be divided, and the writes are staged
 	_, err := tx.writes(ctx, tbl)
-	tx.readTS = r.readTS
+	tx.Snapshot.readTS = r.Snapshot.readTS
 	return tx, err
 }

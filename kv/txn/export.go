@@ -69,33 +69,35 @@ func parseSnapshotName(text string) (n snapshotName, ok bool) {
 	return snapshotName{replica.TxnID(id), schema.Timestamp(at)}, true
 }
 
-// ExportSnapshot returns a name under which transactions of all nodes can import the current
+// Export returns a name under which transactions of all nodes can import the current
 // statement's snapshot, until this transaction ends. The workers of a statement may call it
 // concurrently. The transaction must not read the past.
-func (t *Txn) ExportSnapshot() (string, error) {
+func (sn *Snapshot) Export() (string, error) {
+	t := sn.txn
 	e := &t.db.exports
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.pins == nil {
 		e.pins = map[replica.TxnID]map[schema.Timestamp]*Txn{}
 	}
-	if !t.exported {
-		t.exported, e.pins[t.id] = true, map[schema.Timestamp]*Txn{}
+	if !sn.exported {
+		sn.exported, e.pins[t.id] = true, map[schema.Timestamp]*Txn{}
 	}
-	if pins := e.pins[t.id]; pins[t.readTS] == nil {
+	if pins := e.pins[t.id]; pins[sn.readTS] == nil {
 		if len(pins) == MaxExports {
 			return "", ErrTooManyExports
 		}
 		// Under ReadCommitted the transaction's own hold moves on with its next statement.
-		pins[t.readTS] = new(Txn)
-		t.db.readers.pin(pins[t.readTS], t)
+		pins[sn.readTS] = new(Txn)
+		t.db.readers.pin(pins[sn.readTS], t)
 	}
-	return snapshotName{t.id, t.readTS}.String(), nil
+	return snapshotName{t.id, sn.readTS}.String(), nil
 }
 
-// ImportSnapshot makes all statements of the transaction read an exported snapshot. The transaction
+// Import makes all statements of the transaction read an exported snapshot. The transaction
 // must keep its snapshot, and must not have written.
-func (t *Txn) ImportSnapshot(ctx context.Context, text string) error {
+func (sn *Snapshot) Import(ctx context.Context, text string) error {
+	t := sn.txn
 	if err := t.usable(); err != nil {
 		return err
 	}
@@ -104,24 +106,25 @@ func (t *Txn) ImportSnapshot(ctx context.Context, text string) error {
 		return ErrNoSnapshot
 	}
 	// The view of a later timestamp has all shards of the snapshot.
-	_, view, err := t.takeSnapshot(ctx, nil)
+	_, view, err := sn.take(ctx, nil)
 	if err != nil {
 		return err
 	}
+	// Only the exporter's node can keep the versions. Another node has to ask it for a lease.
 	if node := (live.Coordinator{Node: name.exporter.Node(), Epoch: name.exporter.Epoch()}); node == t.db.self() {
 		ok = t.db.pinExported(t, name)
 	} else if ok = t.db.shared() && slices.Contains(t.db.opts.Peers.Registry.View().Coordinators(), node); ok {
-		if ok, err = t.leaseSnapshot(ctx, name); err != nil {
+		if ok, err = sn.lease(ctx, name); err != nil {
 			return err
 		}
 	}
 	if !ok {
-		t.doomed = ErrNoSnapshot // takeSnapshot has given up an earlier snapshot
+		t.doomed = ErrNoSnapshot // take has given up an earlier snapshot
 		return ErrNoSnapshot
 	}
-	t.readTS, t.present, t.readsSince = name.at, name.at, name.at
-	t.view, t.moment = view, t.db.Leaders.Emptied.Now()
-	clear(t.barriers)
+	sn.readTS, sn.present, sn.readsSince = name.at, name.at, name.at
+	sn.view, sn.moment = view, t.db.Leaders.Emptied.Now()
+	clear(sn.barriers)
 	return nil
 }
 
@@ -136,9 +139,9 @@ func (db *DB) pinExported(holder *Txn, name snapshotName) bool {
 	return pin != nil
 }
 
-// leaseSnapshot takes a lease at the exporter's node, and keeps it until the transaction ends.
-func (t *Txn) leaseSnapshot(ctx context.Context, name snapshotName) (exists bool, err error) {
-	db, importer := t.db, t.id
+// lease takes a lease at the exporter's node, and keeps it until the transaction ends.
+func (sn *Snapshot) lease(ctx context.Context, name snapshotName) (exists bool, err error) {
+	db, importer := sn.txn.db, sn.txn.id
 	call := func(ctx context.Context, keep bool) (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, route.RetryFor)
 		defer cancel()
@@ -157,11 +160,11 @@ func (t *Txn) leaseSnapshot(ctx context.Context, name snapshotName) (exists bool
 	if exists, err = call(ctx, true); !exists || err != nil {
 		return false, err
 	}
-	if t.endLease != nil {
-		t.endLease()
+	if sn.endLease != nil {
+		sn.endLease()
 	}
 	open, end := context.WithCancel(db.halted)
-	t.endLease = end
+	sn.endLease = end
 	db.peers.loops.Go(func() {
 		// Failures need no handling: a lease expires by itself, and reads notice if it has.
 		for {
@@ -213,11 +216,12 @@ func (db *DB) serveLease(_ context.Context, request []byte) ([]byte, error) {
 }
 
 // endSharing withdraws the transaction's exported snapshots and gives up an imported one.
-func (t *Txn) endSharing() {
-	if t.endLease != nil {
-		t.endLease()
+func (sn *Snapshot) endSharing() {
+	t := sn.txn
+	if sn.endLease != nil {
+		sn.endLease()
 	}
-	if !t.exported {
+	if !sn.exported {
 		return
 	}
 	e := &t.db.exports

@@ -37,7 +37,7 @@ func (t *Txn) Fill(ctx context.Context, tbl *schema.Table, next func() (*vector.
 			return rows, err
 		}
 		if err := t.insertBatch(ctx, tbl, b); err != nil {
-			return rows, t.explainDuplicate(ctx, err)
+			return rows, t.Committer.explainDuplicate(ctx, err)
 		}
 		rows += int64(b.Count())
 	}
@@ -59,7 +59,7 @@ func (t *Txn) Restore(ctx context.Context, tbl *schema.Table, jobs int, next fun
 	if err := t.Own(ctx, tbl.Storage()); err != nil {
 		return 0, err
 	}
-	t.HoldOnly() // a restore can take hours
+	t.Snapshot.HoldOnly() // a restore can take hours
 	rows, err = t.db.fill(ctx, tbl, true, jobs, next)
 	if err == nil && t.outdated {
 		err = ErrConflict

@@ -20,12 +20,12 @@ const methodForgotten = "site.forgotten"
 // In a cluster, a scan asks only the groups that have shards for it, and so would miss an emptied shard.
 func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) error {
 	t := s.t
-	if !t.past || !tbl.Sliced() || !t.db.shared() {
+	if !t.Snapshot.past || !tbl.Sliced() || !t.db.shared() {
 		return nil
 	}
 	storage := tbl.Storage()
-	rev := t.view.TableShardsRev(storage)
-	if checked, ok := t.pastChecked.Load(storage); ok && checked == rev {
+	rev := t.Snapshot.view.TableShardsRev(storage)
+	if checked, ok := t.Snapshot.pastChecked.Load(storage); ok && checked == rev {
 		return nil
 	}
 	groups := t.db.Leaders.AllGroups()
@@ -33,13 +33,13 @@ func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) 
 		var forgotten schema.Timestamp
 		err := groups[i].Call(ctx, remotescan.Method(methodForgotten),
 			func(w *wire.Writer) { w.Uint(uint64(storage)) }, func(r *wire.Reader) { forgotten = route.ReadTimestamp(r) })
-		if err == nil && forgotten > t.readTS {
+		if err == nil && forgotten > t.Snapshot.readTS {
 			return txnerr.ErrForgotten
 		}
 		return txnerr.FromGroup(err)
 	})
 	if err == nil {
-		t.pastChecked.Store(storage, rev)
+		t.Snapshot.pastChecked.Store(storage, rev)
 	}
 	return err
 }
@@ -58,19 +58,19 @@ var errSlicesDropped = fmt.Errorf("%w: %w: slices were dropped after the snapsho
 
 // checkNotDropped refuses a scan that would miss the rows of slices which were dropped after its snapshot.
 // The caller has opened the scan, so a later drop takes nothing from it.
-func (t *Txn) checkNotDropped(s *read.Spec) error {
-	now := t.db.opts.Cluster.View()
-	keepsSnapshot, then := t.isolation != ReadCommitted, t.view
+func (sn *Snapshot) checkNotDropped(s *read.Spec) error {
+	now := sn.txn.db.opts.Cluster.View()
+	keepsSnapshot, then := sn.txn.isolation != ReadCommitted, sn.view
 	if keepsSnapshot {
-		then = cmp.Or(t.firstView, then)
+		then = cmp.Or(sn.firstView, then)
 	}
 	for _, d := range now.Drops(s.Table.Storage()) {
 		switch {
 		case d.From >= s.Hi || d.Before <= s.Lo:
-		case t.past && d.At > t.readTS:
+		case sn.past && d.At > sn.readTS:
 			return txnerr.ErrForgotten
 		// A snapshot from just after the timestamp of the drop may still have shown its slices.
-		case keepsSnapshot && d.At > t.readTS, then != nil && now.HasLostSlices(then, s.Table, d, s.Lo, s.Hi):
+		case keepsSnapshot && d.At > sn.readTS, then != nil && now.HasLostSlices(then, s.Table, d, s.Lo, s.Hi):
 			return errSlicesDropped
 		}
 	}

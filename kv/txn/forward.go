@@ -150,7 +150,7 @@ func (db *DB) Forward(ctx context.Context, job *Job) ([]byte, error) {
 	f.pending.write(&w)
 	w.Bytes(job.Data)
 	if w.Bool(job.Txn != nil); job.Txn != nil {
-		f.loan = job.Txn.lend(&w, job.MayWrite)
+		f.loan = job.Txn.Loans.lend(&w, job.MayWrite)
 	}
 
 	streaming, hangUp := context.WithCancelCause(wire.Brief(context.WithoutCancel(ctx)))
@@ -278,8 +278,8 @@ func (f *forwarding) cancel(streaming context.Context, hangUp context.CancelCaus
 // learn finds the outcome after the stream has broken. The leader may commit yet, so it asks the anchor to
 // record an abort, and the first decision stands.
 func (f *forwarding) learn() ([]byte, error) {
-	t := &Txn{db: f.db, id: f.pending.txn}
-	o, err := t.learn(f.db.leader(f.pending.anchor), f.pending.attempt, func(context.Context) (replica.Outcome, error) {
+	t := f.db.newTxn(f.pending.txn)
+	o, err := t.Committer.learn(f.db.leader(f.pending.anchor), f.pending.attempt, func(context.Context) (replica.Outcome, error) {
 		return replica.Outcome{}, ErrNotForwarded
 	})
 	if o.Committed && f.reply == nil {

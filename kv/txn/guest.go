@@ -177,7 +177,7 @@ func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ sc
 	// If the origin could not name this commit by itself, it has to hear of it first.
 	awaitsAnswer := name != g.ticket || name.attempt == 0 || time.Since(g.arrived) > ticketLife
 	if awaitsAnswer {
-		if name.attempt, err = t.freshAttempt(ctx); err != nil {
+		if name.attempt, err = t.Committer.freshAttempt(ctx); err != nil {
 			return 0, err
 		}
 	}
@@ -209,7 +209,7 @@ func (g *Guest) LeaveToOrigin(ctx context.Context, t *Txn, r *Reliance) error {
 					return err
 				}
 			}
-			g.basis, g.readTS, p.isConfirmed = &p.basis, t.readTS, true
+			g.basis, g.readTS, p.isConfirmed = &p.basis, t.Snapshot.readTS, true
 		}
 		if err := t.Confirm(ctx); err != nil {
 			return err

@@ -19,8 +19,9 @@ type holdScope struct{ storages map[schema.TableID]struct{} }
 // HoldOnly promises that t reads only these storages, and writes nothing, until it takes another snapshot.
 // A read of another table may then fail with replica.ErrTooOld. The call does nothing and returns false
 // if earlier writes, cursors or outer statements need the snapshot.
-func (t *Txn) HoldOnly(storages ...schema.TableID) bool {
-	if t.buffered.Bytes() > 0 || t.nesting.needsOldSnapshot() || t.reads != nil {
+func (sn *Snapshot) HoldOnly(storages ...schema.TableID) bool {
+	t := sn.txn
+	if t.buffered.Bytes() > 0 || t.nesting.needsOldSnapshot() || sn.reads != nil {
 		return false
 	}
 	scope := &holdScope{storages: make(map[schema.TableID]struct{}, len(storages))}
@@ -29,15 +30,15 @@ func (t *Txn) HoldOnly(storages ...schema.TableID) bool {
 	}
 	t.db.readers.mu.Lock()
 	defer t.db.readers.mu.Unlock()
-	t.scope = scope
+	sn.scope = scope
 	return true
 }
 
 // ReleaseHold gives up one of the storages of HoldOnly, also for the importers of t's snapshot.
-func (t *Txn) ReleaseHold(storage schema.TableID) {
-	t.db.readers.mu.Lock()
-	defer t.db.readers.mu.Unlock()
-	if t.scope != nil {
-		delete(t.scope.storages, storage)
+func (sn *Snapshot) ReleaseHold(storage schema.TableID) {
+	sn.txn.db.readers.mu.Lock()
+	defer sn.txn.db.readers.mu.Unlock()
+	if sn.scope != nil {
+		delete(sn.scope.storages, storage)
 	}
 }

@@ -49,10 +49,10 @@ func TestHoldOnly(t *testing.T) {
 	e.insert(held, risingRows(0)...)
 	e.insert(released, risingRows(0)...)
 	reader, importer := e.begin(RepeatableRead), e.db.Begin(RepeatableRead)
-	require.True(t, reader.HoldOnly(held.Storage(), released.Storage()))
-	name, err := reader.ExportSnapshot()
+	require.True(t, reader.Snapshot.HoldOnly(held.Storage(), released.Storage()))
+	name, err := reader.Snapshot.Export()
 	e.must(err)
-	e.must(importer.ImportSnapshot(bg, name))
+	e.must(importer.Snapshot.Import(bg, name))
 	for _, tbl := range []*schema.Table{held, released} {
 		tx := e.begin(ReadCommitted)
 		some := scan(t, tx, read.Spec{Table: tbl})[:10]
@@ -66,7 +66,7 @@ func TestHoldOnly(t *testing.T) {
 		return removed
 	}
 	require.Zero(t, collect())
-	reader.ReleaseHold(released.Storage())
+	reader.Snapshot.ReleaseHold(released.Storage())
 	require.Positive(t, collect())
 	e.must(e.db.Leaders.Seal(bg, 0))
 	require.Zero(t, e.unpackedRows(released))
@@ -99,8 +99,8 @@ func TestIndexBuildHoldsItsTable(t *testing.T) {
 		derive := func(b *vector.Batch) (*vector.Batch, error) {
 			if calls++; calls == 3 {
 				e.all(other) // moves the horizon
-				require.Equal(t, tx.ReadTS(), e.db.tableHorizon().Of(tbl.Storage()), kind)
-				require.Greater(t, e.db.tableHorizon().Of(other.Storage()), tx.ReadTS(), kind)
+				require.Equal(t, tx.Snapshot.ReadTS(), e.db.tableHorizon().Of(tbl.Storage()), kind)
+				require.Greater(t, e.db.tableHorizon().Of(other.Storage()), tx.Snapshot.ReadTS(), kind)
 				// The transaction of an earlier morsel may still be committing, and holds all tables until then.
 				require.Eventually(t, func() bool {
 					return e.db.Leaders.Seal(bg, other.Storage()) == nil && e.unpackedRows(other) == 0

@@ -41,7 +41,7 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 	}
 	// Rows that an old snapshot shows may have been changed since by others.
 	if t.isolation == ReadCommitted {
-		isNarrowed := t.HoldOnly(tbl.Storage())
+		isNarrowed := t.Snapshot.HoldOnly(tbl.Storage())
 		var err error
 		// A list would have the old entries of the rows that the transaction has changed. The new index may
 		// be the one that makes the table a queue.
@@ -71,12 +71,12 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 
 // packNewIndex gives position lists to the shards that can have one, and takes those out of the build.
 func (t *Txn) packNewIndex(ctx context.Context, b *indexbuild.Build) error {
-	if t.readTS == 0 { // t.view must have all shards
+	if t.Snapshot.readTS == 0 { // t.view must have all shards
 		return nil
 	}
-	packed, err := t.db.Leaders.PackNewIndex(ctx, t.view, b.Table)
+	packed, err := t.db.Leaders.PackNewIndex(ctx, t.Snapshot.view, b.Table)
 	if len(packed) > 0 && err == nil {
-		b.Skip(t.view.Shards(b.Table.Storage(), math.MinInt64, math.MaxInt64, false), packed)
+		b.Skip(t.Snapshot.view.Shards(b.Table.Storage(), math.MinInt64, math.MaxInt64, false), packed)
 	}
 	return err
 }
@@ -93,7 +93,7 @@ func (t *Txn) startBuild(tbl *schema.Table, derive Derive, pass *completion) *in
 			tx.guarded = true
 			if tx.w, err = tx.writes(ctx, tbl); pass != nil {
 				// It locks rows as the scan has them, and waits for nobody while it has the locks.
-				tx.readTS, tx.CallerRetries = t.readTS, true
+				tx.Snapshot.readTS, tx.CallerRetries = t.Snapshot.readTS, true
 			}
 			return tx, err
 		},
@@ -132,7 +132,7 @@ func (t indexTxn) Commit(ctx context.Context) error {
 }
 
 func (t indexTxn) Divert(f func(group schema.GroupID, shard schema.ShardID, key, value []byte) error) {
-	t.HoldOnly(t.w.tbl.Storage())
+	t.Snapshot.HoldOnly(t.w.tbl.Storage())
 	t.w.entries.divert = f
 }
 

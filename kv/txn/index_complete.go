@@ -101,9 +101,9 @@ func (c *completion) pass(ctx context.Context, b *indexbuild.Build) error {
 	if err := c.t.Statement(ctx); err != nil {
 		return err
 	}
-	c.t.HoldOnly(b.Table.Storage())
+	c.t.Snapshot.HoldOnly(b.Table.Storage())
 	// Entries may be where no row is.
-	if err := c.t.db.Leaders.ReadBarriers(ctx, c.t.db.Leaders.GroupsOf(b.Table.Storage()), b.Table.Storage(), c.t.present); err != nil {
+	if err := c.t.db.Leaders.ReadBarriers(ctx, c.t.db.Leaders.GroupsOf(b.Table.Storage()), b.Table.Storage(), c.t.Snapshot.present); err != nil {
 		return err
 	}
 	if c.isBlind || c.skipped == nil {
@@ -144,7 +144,7 @@ func (c *completion) lacking(ctx context.Context, w *table, locators *vector.Vec
 		err = eachEntry(func(r uint16) error {
 			_, value, ok, err := seek.Newest(key)
 			listed := len(missing) > 0 && missing[len(missing)-1] == r // an inverted index has several entries for a row
-			if !listed && (!ok || !bytes.Equal(indexkey.CurrentValue(w.t.view, value), w.entries.value)) {
+			if !listed && (!ok || !bytes.Equal(indexkey.CurrentValue(w.t.Snapshot.view, value), w.entries.value)) {
 				missing = append(missing, r)
 			}
 			return err
@@ -235,6 +235,6 @@ func (w *table) appendStoredEntry(dst []byte, i int, r uint16, at *located, ids 
 // firstAt returns the first shard of a place, and its group: the system's, which has no rows, if it is not there.
 func (w *table) firstAt(p layout.Place) (schema.GroupID, schema.ShardID) {
 	id := p.FirstShard(w.tbl.Storage())
-	s, _ := w.t.view.Shard(id)
+	s, _ := w.t.Snapshot.view.Shard(id)
 	return s.Group, id
 }

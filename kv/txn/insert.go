@@ -24,7 +24,7 @@ import (
 // savepoint at least.
 func (t *Txn) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
 	if err := t.insertBatch(ctx, tbl, b); err != nil {
-		return t.explainDuplicate(ctx, err)
+		return t.Committer.explainDuplicate(ctx, err)
 	}
 	if err := t.CheckNewRows(ctx, tbl, b); err != nil {
 		return t.fail(err)
@@ -210,7 +210,7 @@ func (w *table) pack(l *writebuf.Buffer, shard schema.ShardID, rows []uint16, id
 			return err
 		}
 		before := ws.Len()
-		ws.Begin(shard, w.t.readTS)
+		ws.Begin(shard, w.t.Snapshot.readTS)
 		w.announce(ws, shard, 1, w.loadedTimes(mvcc.Pack, rows[:n]))
 		ws.Add(mvcc.Pack, mvcc.None, binary.BigEndian.AppendUint64(nil, ids[rows[0]]), w.part)
 		if err := l.Wrote(ws, before); err != nil {
@@ -226,7 +226,7 @@ func (w *table) seenAt() schema.Timestamp {
 	if w.unseen {
 		return 0
 	}
-	return w.t.readTS
+	return w.t.Snapshot.readTS
 }
 
 // put appends writes of loaded rows to a shard.
@@ -468,7 +468,7 @@ func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *targ
 	}
 	ts, value, ok, err := seek.Newest(w.locator)
 	if err == nil && ok && len(value) == 0 {
-		err = w.t.removed(w.tbl, ts)
+		err = w.t.RowLocks.removed(w.tbl, ts)
 	}
 	return len(value) > 0, err
 }
@@ -527,7 +527,7 @@ func (w *table) duplicate(row int) *DuplicateKeyError {
 func (w *table) taken(row int) error {
 	d := w.duplicate(row)
 	if w.arbiters[0] && w.inserting {
-		return w.t.overtaken(&ConflictError{Table: d.Table, Key: d.Key})
+		return w.t.RowLocks.overtaken(&ConflictError{Table: d.Table, Key: d.Key})
 	}
 	return d
 }

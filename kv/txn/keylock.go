@@ -48,14 +48,15 @@ type keyLocker struct {
 // LockAsRead makes the next scan of the current statement lock its row. That scan may move the statement
 // to a later snapshot. The call does nothing unless the transaction locks early under ReadCommitted, and
 // a nil lock withdraws it.
-func (t *Txn) LockAsRead(lock *KeyLock) {
-	if t.byKey.wanted = nil; t.locksByKey() {
-		t.byKey.wanted = lock
+func (rl *RowLocks) LockAsRead(lock *KeyLock) {
+	if rl.byKey.wanted = nil; rl.locksByKey() {
+		rl.byKey.wanted = lock
 	}
 }
 
-func (t *Txn) locksByKey() bool {
-	return t.Early && t.isolation == ReadCommitted && t.reads == nil && t.provisional == nil
+func (rl *RowLocks) locksByKey() bool {
+	t := rl.txn
+	return t.Early && t.isolation == ReadCommitted && t.Snapshot.reads == nil && t.provisional == nil
 }
 
 // scan opens the scan that LockAsRead has announced.
@@ -78,14 +79,14 @@ func (k *keyLocker) scan(ctx context.Context, s statement, spec *read.Spec) (rea
 	case err != nil:
 		return nil, errors.Join(err, sc.Close())
 	case t.outdated:
-		if err := errors.Join(sc.Close(), t.renewSnapshot(ctx, lock)); err != nil {
+		if err := errors.Join(sc.Close(), t.Snapshot.renew(ctx, lock)); err != nil {
 			return nil, err
 		}
 		if sc, err = s.open(ctx, spec); err != nil {
 			return nil, err
 		}
 	}
-	k.held, k.row, k.heldAt = lock, row, t.readTS
+	k.held, k.row, k.heldAt = lock, row, t.Snapshot.readTS
 	return sc, nil
 }
 
@@ -106,8 +107,9 @@ func (k *keyLocker) lock(ctx context.Context, t *Txn, lock *KeyLock, locator []b
 	return row, l.flush(ctx)
 }
 
-// renewSnapshot takes the place of a restart for a statement that has only locked its row.
-func (t *Txn) renewSnapshot(ctx context.Context, lock *KeyLock) error {
+// renew takes the place of a restart for a statement that has only locked its row.
+func (sn *Snapshot) renew(ctx context.Context, lock *KeyLock) error {
+	t := sn.txn
 	t.outdated = false
 	if err := t.Statement(ctx); err != nil {
 		return err
@@ -123,7 +125,7 @@ func (t *Txn) renewSnapshot(ctx context.Context, lock *KeyLock) error {
 // covers reports whether the scan has already done what a locker would do for a row.
 func (k *keyLocker) covers(l *locker, row located) bool {
 	// A cursor may lock the same row at an earlier snapshot, and has to learn whether it has changed since.
-	return k.held != nil && k.heldAt == l.w.t.readTS &&
+	return k.held != nil && k.heldAt == l.w.t.Snapshot.readTS &&
 		l.wait == replica.WaitForLock && l.strength <= k.held.Strength && l.only != k.held.IsWritten &&
 		row.list == k.row.list && row.shard == k.row.shard && bytes.Equal(row.rowKey, k.row.rowKey)
 }

@@ -26,19 +26,20 @@ import (
 //
 // It is only a shortcut, for READ COMMITTED. After false, the row may exist all the same, and the caller
 // has to look for it with a statement.
-func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Datum) (isLocked bool, err error) {
+func (rl *RowLocks) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Datum) (isLocked bool, err error) {
+	t := rl.txn
 	storage := tbl.Storage()
 	// The leader knows neither the deletes nor the DDL of this transaction, so it could find a row that is gone.
 	if w := t.tables[storage]; w != nil && w.removedRows || t.isChanging(storage) || t.isBarred(storage) {
 		return false, nil
 	}
-	if t.mayRetreat() {
+	if rl.mayRetreat() {
 		return false, nil // only a locker gives up its wait in time
 	}
-	if t.holdsOwnRow(tbl, key) {
+	if rl.holdsOwnRow(tbl, key) {
 		return true, nil
 	}
-	group, locator := t.rowToLock(ctx, tbl, key)
+	group, locator := rl.rowToLock(ctx, tbl, key)
 	if group == nil {
 		return false, nil
 	}
@@ -50,14 +51,14 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 		return true, nil // this transaction has inserted the row, so no other can remove it
 	}
 	w.lockedRows = true
-	t.lockedIn(group) // the group must be unlocked whatever becomes of the request
+	rl.lockedIn(group) // the group must be unlocked whatever becomes of the request
 	request := &remotescan.RowLock{
-		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: replica.KeyShare, Timeout: t.Timeout, Level: t.lockLevel,
+		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: replica.KeyShare, Timeout: t.Timeout, Level: rl.level,
 	}
 	if t.db.knowsLockPurposes() {
 		request.Purpose, request.DeadlockTimeout = rowlock.ToHold, t.DeadlockTimeout
 	}
-	row, err := t.lockRow(ctx, group, request)
+	row, err := rl.lockRow(ctx, group, request)
 	switch {
 	case errors.Is(err, replica.ErrTooManyLocks), errors.Is(err, replica.ErrLocksLost), errors.Is(err, ErrLost):
 		return false, nil // a statement knows what to do about these, such as following a shard that is moving
@@ -74,10 +75,11 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 
 // rowToLock returns the group and the locator of a key's row, and locks the table. The group is nil if the
 // row cannot be locked without a scan.
-func (t *Txn) rowToLock(ctx context.Context, tbl *schema.Table, key []vector.Datum) (*route.Group, []byte) {
+func (rl *RowLocks) rowToLock(ctx context.Context, tbl *schema.Table, key []vector.Datum) (*route.Group, []byte) {
+	t := rl.txn
 	db, storage := t.db, tbl.Storage()
 	// The row of a time-series table may lie in a part, from which only a scan can take it.
-	if !t.locksByKey() || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
+	if !rl.locksByKey() || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
 		return nil, nil
 	}
 	placement, sn := layout.Of(tbl), localscan.Snapshot{Env: &db.local, View: db.opts.Cluster.View()}
@@ -96,7 +98,7 @@ func (t *Txn) rowToLock(ctx context.Context, tbl *schema.Table, key []vector.Dat
 		return nil, nil
 	}
 	stored := db.opts.Table(storage)
-	if stored == nil || stored.Version != tbl.Version || db.tables.Changed.Since(storage, t.changes) || db.opts.Cluster.View().PlacementRev() != sn.View.PlacementRev() {
+	if stored == nil || stored.Version != tbl.Version || db.tables.Changed.Since(storage, t.Snapshot.changes) || db.opts.Cluster.View().PlacementRev() != sn.View.PlacementRev() {
 		return nil, nil
 	}
 	return db.leader(home[0].Group), localscan.LocatorOf(codec, &home[0], key)
@@ -104,9 +106,9 @@ func (t *Txn) rowToLock(ctx context.Context, tbl *schema.Table, key []vector.Dat
 
 // holdsOwnRow reports whether the row of a primary key is the last one that the transaction has locked and updated in
 // its table. That lock excludes all that KeyShare would. Programs often update a row and then insert others that refer to it.
-func (t *Txn) holdsOwnRow(tbl *schema.Table, key []vector.Datum) bool {
-	w := t.tables[tbl.Storage()]
-	if w == nil || len(w.lastUpdated) == 0 || w.undone || w.tbl.Version != tbl.Version || !t.locksByKey() || t.outdated {
+func (rl *RowLocks) holdsOwnRow(tbl *schema.Table, key []vector.Datum) bool {
+	w := rl.txn.tables[tbl.Storage()]
+	if w == nil || len(w.lastUpdated) == 0 || w.undone || w.tbl.Version != tbl.Version || !rl.locksByKey() || rl.txn.outdated {
 		return false
 	}
 	var buffer [64]byte
@@ -114,22 +116,22 @@ func (t *Txn) holdsOwnRow(tbl *schema.Table, key []vector.Datum) bool {
 }
 
 // forgetOwnRows is called when updates are undone or locks are released.
-func (t *Txn) forgetOwnRows() {
-	for _, w := range t.tables {
+func (rl *RowLocks) forgetOwnRows() {
+	for _, w := range rl.txn.tables {
 		w.lastUpdated = w.lastUpdated[:0]
 	}
 }
 
 // lockRow locks a row at its leader, if it finds the row. It need not find one that has just been inserted.
-func (t *Txn) lockRow(ctx context.Context, group *route.Group, request *remotescan.RowLock) (remotescan.LockedRow, error) {
+func (rl *RowLocks) lockRow(ctx context.Context, group *route.Group, request *remotescan.RowLock) (remotescan.LockedRow, error) {
 	local := group.Local()
 	if local == nil {
 		stepAsideFor(ctx, group, replica.WaitForLock)
-		return t.db.sites.LockRow(ctx, group, request)
+		return rl.txn.db.sites.LockRow(ctx, group, request)
 	}
 	// A read barrier would wait for updates that the lock does not conflict with. It is not needed: a deposed
 	// leader may find a row that is gone, but the commit then fails to confirm the term of the lock.
-	row, err := t.db.sites.LockLocalRow(ctx, local, request)
+	row, err := rl.txn.db.sites.LockLocalRow(ctx, local, request)
 	if group.Moved(err) {
 		return remotescan.LockedRow{}, nil
 	}

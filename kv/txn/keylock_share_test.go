@@ -20,7 +20,7 @@ func testTryLockKey(t *testing.T) {
 	e.insert(tbl, row{0, 1, "a", 10}, row{0, 2, "b", 20})
 	try := func(tx *Txn, id int64) (isLocked bool) {
 		require.NoError(t, tx.Statement(bg))
-		isLocked, err := tx.TryLockKey(bg, tbl, []vector.Datum{vector.IntDatum(id)})
+		isLocked, err := tx.RowLocks.TryLockKey(bg, tbl, []vector.Datum{vector.IntDatum(id)})
 		require.NoError(t, err)
 		return isLocked
 	}
@@ -63,8 +63,8 @@ func TestTryLockUpdatedKey(t *testing.T) {
 		require.NoError(t, add(t, tx, tbl, 2, 1)) // the table's state then outlives the rollback
 		mark := tx.Savepoint()
 		require.NoError(t, add(t, tx, tbl, 1, 1))
-		require.True(t, tx.holdsOwnRow(tbl, key))
-		require.False(t, tx.holdsOwnRow(tbl, []vector.Datum{vector.IntDatum(3)}))
+		require.True(t, tx.RowLocks.holdsOwnRow(tbl, key))
+		require.False(t, tx.RowLocks.holdsOwnRow(tbl, []vector.Datum{vector.IntDatum(3)}))
 
 		require.NoError(t, tx.RollbackTo(mark))
 		require.NoError(t, runStatement(deleter, func() error {
@@ -76,7 +76,7 @@ func TestTryLockUpdatedKey(t *testing.T) {
 		}))
 		require.NoError(t, deleter.Commit(bg))
 		require.NoError(t, tx.Statement(bg))
-		isLocked, err := tx.TryLockKey(bg, tbl, key)
+		isLocked, err := tx.RowLocks.TryLockKey(bg, tbl, key)
 		require.NoError(t, err)
 		require.False(t, isLocked)
 		require.NoError(t, tx.Rollback(bg))
@@ -92,7 +92,7 @@ func TestLockByKeyYields(t *testing.T) {
 		holder, alterer, late := e.early(ReadCommitted), e.begin(ReadCommitted), e.early(ReadCommitted)
 		try := func(tx *Txn) (isLocked bool) {
 			require.NoError(t, tx.Statement(bg))
-			isLocked, err := tx.TryLockKey(bg, tbl, []vector.Datum{vector.IntDatum(1)})
+			isLocked, err := tx.RowLocks.TryLockKey(bg, tbl, []vector.Datum{vector.IntDatum(1)})
 			require.NoError(t, err)
 			return isLocked
 		}

@@ -70,7 +70,7 @@ func (t loadTxn) eachLoaded(ctx context.Context, w *table, f func(*vector.Batch)
 	if err != nil {
 		return err
 	}
-	rows, err := t.db.local.NewFetcher(w.codec, t.readTS, read.Whole(w.tbl).Columns)
+	rows, err := t.db.local.NewFetcher(w.codec, t.Snapshot.readTS, read.Whole(w.tbl).Columns)
 	if err != nil {
 		return err
 	}

@@ -22,22 +22,27 @@ import (
 // later statement by itself. doc_statements.go has the proof, under "Lent transactions". loan_codec.go has
 // the state.
 
+// Loans is the part of a Txn that lets it travel. It owns the rules for what may be lent, and the format of the
+// state. What is kept during one loan is in loan at the origin, and in borrowed at the other node.
+type Loans struct{ txn *Txn }
+
 // MayLend reports whether another node can run the next statement. Locking.Advisory must be set.
-func (t *Txn) MayLend() bool {
+func (ln *Loans) MayLend() bool {
+	t := ln.txn
 	isStrong := func(h tablelock.Held) bool { return h.Mode() > tablelock.RowExclusive }
 	switch {
 	case t.usable() != nil || t.broken != nil || t.outdated || t.isolation != ReadCommitted:
 		return false
-	case t.guarded || t.restores || t.provisional != nil || t.references != nil || t.nesting.needsOldSnapshot():
+	case t.guarded || t.restores || t.provisional != nil || t.Committer.references != nil || t.nesting.needsOldSnapshot():
 		return false
 	}
-	return t.lockLevel < maxLockLevels && t.buffered.MayLend() && !slices.ContainsFunc(t.locks.List(), isStrong) && !t.Advisory.HoldsBeyondTransaction()
+	return t.RowLocks.level < maxLockLevels && t.buffered.MayLend() && !slices.ContainsFunc(t.locks.List(), isStrong) && !t.Advisory.HoldsBeyondTransaction()
 }
 
 // loan is the origin's state while a transaction is away.
 type loan struct {
 	t *Txn
-	// before is the savepoint to which a statement returns that does not count, and locked is Txn.locked there.
+	// before is the savepoint to which a statement returns that does not count, and locked is RowLocks.groups there.
 	before Mark
 	locked []lockedGroup
 	// excluded is the time of tablelock.Manager.Excluded, and sent that of the clock.
@@ -46,22 +51,23 @@ type loan struct {
 }
 
 // lend appends the transaction to a request.
-func (t *Txn) lend(w *wire.Writer, mayLock bool) *loan {
+func (ln *Loans) lend(w *wire.Writer, mayLock bool) *loan {
+	t := ln.txn
 	// Leaders will ask this node whether the holders of the new locks are alive. And the statement's
 	// timestamp will be above any that this node knows, so the hold covers its writes.
 	t.register()
 	t.db.register(t.Advisory.owner, t.Advisory)
 	t.db.readers.enter(t)
-	l := &loan{t: t, before: t.Savepoint(), locked: slices.Clone(t.locked), excluded: t.db.tables.Excluded.Now(), sent: time.Now()}
+	l := &loan{t: t, before: t.Savepoint(), locked: slices.Clone(t.RowLocks.groups), excluded: t.db.tables.Excluded.Now(), sent: time.Now()}
 	w.Raw(t.id[:])
 	w.Raw(t.Advisory.owner[:])
 	w.Uint(t.Advisory.term.Load())
 	if !mayLock {
 		// The transaction goes on if the reply is lost, so a late borrower must know no group to unlock.
-		t.locked = nil
-		defer func() { t.locked = slices.Clone(l.locked) }()
+		t.RowLocks.groups = nil
+		defer func() { t.RowLocks.groups = slices.Clone(l.locked) }()
 	}
-	t.writeState(w, nil)
+	ln.writeState(w, nil)
 	return l
 }
 
@@ -74,7 +80,7 @@ func (l *loan) takeBack(ctx context.Context, r *wire.Reader, isConfirmed bool) e
 		t.advisory, a.used = a, true
 	}
 	readTS, rev := route.ReadTimestamp(r), r.Int()
-	err := t.readGroups(r)
+	err := t.Loans.readGroups(r)
 	if err == nil && isKept && isConfirmed {
 		if err = l.adopt(ctx, r, readTS, rev); err == nil {
 			return nil
@@ -84,9 +90,9 @@ func (l *loan) takeBack(ctx context.Context, r *wire.Reader, isConfirmed bool) e
 		err = t.RollbackTo(l.before)
 	}
 	// The new locks are gone, so the end of their term must not fail the transaction.
-	copy(t.locked, l.locked)
-	for i := len(l.locked); i < len(t.locked); i++ {
-		t.locked[i] = lockedGroup{group: t.locked[i].group}
+	copy(t.RowLocks.groups, l.locked)
+	for i := len(l.locked); i < len(t.RowLocks.groups); i++ {
+		t.RowLocks.groups[i] = lockedGroup{group: t.RowLocks.groups[i].group}
 	}
 	if err == nil && (isKept || !isConfirmed) {
 		err = ErrNotForwarded
@@ -102,8 +108,8 @@ func (l *loan) adopt(ctx context.Context, r *wire.Reader, readTS schema.Timestam
 	if err != nil {
 		return err
 	}
-	t.view = view
-	err = t.readTables(r, func(storage schema.TableID, m tablelock.Mode, level uint32) error {
+	t.Snapshot.view = view
+	err = t.Loans.readTables(r, func(storage schema.TableID, m tablelock.Mode, level uint32) error {
 		// The borrower has held the lock until its reply left. That equals a lock held all along, unless
 		// somebody has had a conflicting one since.
 		err := db.lockHere(ctx, t.holder(), storage, m, level, t.lockWait(false))
@@ -118,9 +124,9 @@ func (l *loan) adopt(ctx context.Context, r *wire.Reader, readTS schema.Timestam
 	if err := t.Advisory.readBorrowed(r); err != nil {
 		return err
 	}
-	t.readTS, t.present, t.lastStamp, t.stamped, t.spareIDs = readTS, readTS, readTS, l.sent, 0
-	clear(t.barriers)
-	t.vouched = nil
+	t.Snapshot.readTS, t.Snapshot.present, t.lastStamp, t.stamped, t.spareIDs = readTS, readTS, readTS, l.sent, 0
+	clear(t.Snapshot.barriers)
+	t.Snapshot.vouched = nil
 	return nil
 }
 
@@ -128,7 +134,7 @@ func (l *loan) adopt(ctx context.Context, r *wire.Reader, readTS schema.Timestam
 // those of later statements. So the transaction gets another name if it has nothing so far, and fails otherwise.
 func (l *loan) abandon() error {
 	t, a := l.t, l.t.Advisory
-	hasLocks := len(t.locked) > 0 || a.HoldsAny()
+	hasLocks := len(t.RowLocks.groups) > 0 || a.HoldsAny()
 	a.rename()
 	if t.advisory = nil; hasLocks || len(t.buffered.Buffers) > 0 {
 		t.doomed = fmt.Errorf("%w: the node that ran the statement has not answered", ErrLost)
@@ -160,7 +166,7 @@ type borrowed struct {
 	hasLost atomic.Bool
 }
 
-// borrow decodes what Txn.lend has written. The caller must call giveBack even after an error.
+// borrow decodes what Loans.lend has written. The caller must call giveBack even after an error.
 func (g *Guest) borrow(r *wire.Reader) error {
 	db := g.db
 	t := db.beginAs(route.ReadTxnID(r), ReadCommitted)
@@ -170,9 +176,9 @@ func (g *Guest) borrow(r *wire.Reader) error {
 	a.inTxn = a.HoldsAny()
 	g.loan = &borrowed{t: t, advisory: a}
 	a.lost = func() { g.loan.hasLost.Store(true) }
-	err := t.readGroups(r)
+	err := t.Loans.readGroups(r)
 	if err == nil {
-		err = t.readTables(r, func(storage schema.TableID, m tablelock.Mode, level uint32) error {
+		err = t.Loans.readTables(r, func(storage schema.TableID, m tablelock.Mode, level uint32) error {
 			t.locks.Assume(storage, m, level)
 			return nil
 		})
@@ -192,14 +198,14 @@ func (b *borrowed) giveBack(w *wire.Writer) (err error) {
 	}
 	w.Bool(b.isKept)
 	w.Bool(t.advisory != nil)
-	w.Uint(uint64(t.readTS))
+	w.Uint(uint64(t.Snapshot.readTS))
 	w.Int(t.db.neededRev())
-	t.writeState(w, b.before.ends)
+	t.Loans.writeState(w, b.before.ends)
 	b.advisory.writeBorrowed(w)
 	if err = errors.Join(err, t.doomed); b.hasLost.Load() {
 		err = ErrLost
 	}
-	t.locked, t.advisory = nil, nil
+	t.RowLocks.groups, t.advisory = nil, nil
 	t.end()
 	return err
 }
@@ -231,13 +237,14 @@ func (a *Advisory) readBorrowed(r *wire.Reader) error {
 	return r.Done()
 }
 
-func (t *Txn) isBorrowed() bool { return t.guest != nil && t.guest.loan != nil }
+func (ln *Loans) isBorrowed() bool { return ln.txn.guest != nil && ln.txn.guest.loan != nil }
 
 // lockBorrowed precedes the request for a table lock. A borrower takes only the locks that its origin can take over
 // in its memory. It never waits for one, because the holder may be waiting for the origin's.
-func (t *Txn) lockBorrowed(ctx context.Context, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
+func (ln *Loans) lockBorrowed(ctx context.Context, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
+	t := ln.txn
 	switch {
-	case !t.isBorrowed() || t.locks.Has(storage, m):
+	case !ln.isBorrowed() || t.locks.Has(storage, m):
 		return nil
 	case m > tablelock.RowExclusive:
 		return t.guest.NeedOrigin()

@@ -14,21 +14,22 @@ import (
 )
 
 // This file encodes what a transaction keeps between two statements. The format is the same in both directions
-// of a loan. A new field of Txn or table that outlasts its statement belongs here, or in MayLend.
+// of a loan. A new field of Txn, its parts or table that outlasts its statement belongs here, or in MayLend.
 
 // writeState encodes the transaction with its writes after some positions.
-func (t *Txn) writeState(w *wire.Writer, from []writebuf.Position) {
+func (ln *Loans) writeState(w *wire.Writer, from []writebuf.Position) {
+	t := ln.txn
 	w.Uint(uint64(t.level))
-	w.Uint(uint64(t.lockLevel))
-	wire.WriteList(w, t.locked, func(l lockedGroup) {
+	w.Uint(uint64(t.RowLocks.level))
+	wire.WriteList(w, t.RowLocks.groups, func(l lockedGroup) {
 		w.Uint(uint64(l.group.ID()))
 		w.Uint(l.term)
 		w.Bool(l.unwritten)
 	})
 	t.buffered.Export(w, from)
 
-	w.Len(t.inserted)
-	w.Bool(t.unlocked)
+	w.Len(t.RowLocks.inserted)
+	w.Bool(t.RowLocks.unlocked)
 	wire.WriteList(w, t.locks.List(), func(h tablelock.Held) {
 		w.Uint(uint64(h.Storage))
 		w.Uint(uint64(h.Mode()))
@@ -46,12 +47,13 @@ func readUint32(r *wire.Reader) uint32 { return uint32(r.UintMax(math.MaxUint32)
 
 // readGroups reads the first part of the state. It names all that leaders hold for the transaction, which has to
 // be released even if the statement does not count.
-func (t *Txn) readGroups(r *wire.Reader) error {
-	t.level, t.lockLevel = readUint32(r), readUint32(r)
+func (ln *Loans) readGroups(r *wire.Reader) error {
+	t := ln.txn
+	t.level, t.RowLocks.level = readUint32(r), readUint32(r)
 	for range r.Len() {
 		id, term, unwritten := route.ReadGroupID(r), r.Uint(), r.Bool()
 		if r.Err() == nil {
-			at := t.lockedIn(t.db.leader(id))
+			at := t.RowLocks.lockedIn(t.db.leader(id))
 			at.term, at.unwritten = term, unwritten
 		}
 	}
@@ -59,8 +61,9 @@ func (t *Txn) readGroups(r *wire.Reader) error {
 }
 
 // readTables reads the rest of the state, and calls lock for each table lock that the transaction lacks.
-func (t *Txn) readTables(r *wire.Reader, lock func(storage schema.TableID, m tablelock.Mode, level uint32) error) error {
-	t.inserted, t.unlocked = int(r.UintMax(math.MaxInt32)), r.Bool()
+func (ln *Loans) readTables(r *wire.Reader, lock func(storage schema.TableID, m tablelock.Mode, level uint32) error) error {
+	t := ln.txn
+	t.RowLocks.inserted, t.RowLocks.unlocked = int(r.UintMax(math.MaxInt32)), r.Bool()
 	for range r.Len() {
 		storage, m, level := route.ReadTableID(r), tablelock.Mode(r.UintMax(uint64(tablelock.RowExclusive))), readUint32(r)
 		if r.Err() == nil && !t.locks.Has(storage, m) {

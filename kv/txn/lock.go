@@ -51,6 +51,23 @@ type Locking struct {
 // beyond is judged by Commit alone: who comes second hears it there.
 const earlyInserts = 1 << 14
 
+// RowLocks is the part of a Txn that keeps track of its row locks, which the leaders of the groups store. It owns
+// the list of those groups, and the levels by which a savepoint or a statement gives its locks back.
+type RowLocks struct {
+	txn *Txn
+	// groups are those with locks of the transaction.
+	groups []lockedGroup
+	// level is what new locks remember. Savepoints raise it, and so do statements.
+	level uint32
+	// unlocked says that something written has no lock.
+	unlocked bool
+	// inserted counts the keys that are locked for inserts.
+	inserted  int
+	statement statementLocks
+	// byKey is the state of a statement that locks its only row as it reads it.
+	byKey keyLocker
+}
+
 // lockedGroup is a group in which a transaction has locks, and the term they hold in.
 type lockedGroup struct {
 	group *route.Group
@@ -189,7 +206,7 @@ func flushAll(ctx context.Context, groups []*locker) (err error) {
 	var remote []*locker
 	for _, k := range groups {
 		if k.list.Group.Local() == nil {
-			k.w.t.lockedIn(k.list.Group)
+			k.w.t.RowLocks.lockedIn(k.list.Group)
 			remote = append(remote, k)
 		} else if err := k.flush(ctx); err != nil {
 			return err
@@ -232,7 +249,7 @@ func (k *locker) fits(l *writebuf.Buffer, key []byte) bool {
 // add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
 // have changed, mvcc.Retract for a key that is only locked.
 func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
-	if kind == mvcc.Lock && !index && k.w.t.byKey.covers(k, located{l, shard, key}) {
+	if kind == mvcc.Lock && !index && k.w.t.RowLocks.byKey.covers(k, located{l, shard, key}) {
 		return nil
 	}
 	if len(k.w.route.merged) > 0 {
@@ -246,7 +263,7 @@ func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.Shard
 		}
 		k.list = l
 	}
-	k.keys.Begin(shard, k.w.t.readTS)
+	k.keys.Begin(shard, k.w.t.Snapshot.readTS)
 	if index {
 		k.keys.AddEntry(kind, mvcc.None, key, nil)
 	} else {
@@ -263,7 +280,7 @@ func (k *locker) flush(ctx context.Context) error {
 	if k.purpose == rowlock.ToWatch {
 		return k.endRequest(k.send(ctx))
 	}
-	k.w.t.lockedIn(k.list.Group) // the group must be unlocked whatever becomes of the request
+	k.w.t.RowLocks.lockedIn(k.list.Group) // the group must be unlocked whatever becomes of the request
 	return k.record(k.send(ctx))
 }
 
@@ -303,12 +320,12 @@ type lockAnswer struct {
 func (k *locker) send(ctx context.Context) lockAnswer {
 	t, a := k.w.t, lockAnswer{from: len(k.got)}
 	r := replica.LockRequest{
-		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.lockLevel, Brief: k.brief, Keys: k.keys.Bytes(),
+		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.RowLocks.level, Brief: k.brief, Keys: k.keys.Bytes(),
 	}
 	if t.db.knowsLockPurposes() {
 		r.Purpose, r.DeadlockTimeout = k.purpose, t.DeadlockTimeout
 	}
-	if a.mayRetreat = k.wait == replica.WaitForLock && t.mayRetreat(); a.mayRetreat {
+	if a.mayRetreat = k.wait == replica.WaitForLock && t.RowLocks.mayRetreat(); a.mayRetreat {
 		r.Timeout = restartPatience
 	}
 	stepAsideFor(ctx, k.list.Group, k.wait)
@@ -320,7 +337,7 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 // endRequest returns the error of a request, and prepares for the next.
 func (k *locker) endRequest(a lockAnswer) error {
 	if a.mayRetreat && errors.Is(a.err, replica.ErrLockTimeout) {
-		return k.w.t.retreat()
+		return k.w.t.RowLocks.retreat()
 	}
 	if a.err != nil {
 		return k.w.lockError(a.err)
@@ -332,7 +349,7 @@ func (k *locker) endRequest(a lockAnswer) error {
 // record notes in the transaction what a request has locked.
 func (k *locker) record(a lockAnswer) error {
 	t, from, term := k.w.t, a.from, a.term
-	at := t.lockedIn(k.list.Group)
+	at := t.RowLocks.lockedIn(k.list.Group)
 	// A consumer that has found all rows taken has nothing to lose when the leader changes.
 	hasNoLock := at.term == 0 && a.isEmptyHanded
 	if at.term == 0 && !hasNoLock {
@@ -346,7 +363,7 @@ func (k *locker) record(a lockAnswer) error {
 	if err := k.endRequest(a); err != nil {
 		return err
 	}
-	t.statementLocks.spent += len(k.got) - from
+	t.RowLocks.statement.spent += len(k.got) - from
 	if k.wait == replica.SkipLocked {
 		return nil
 	}
@@ -363,15 +380,16 @@ func (k *locker) record(a lockAnswer) error {
 }
 
 // lockedIn returns what is known of the locks in a group.
-func (t *Txn) lockedIn(g *route.Group) *lockedGroup {
-	for i := range t.locked {
-		if t.locked[i].group == g {
-			return &t.locked[i]
+func (rl *RowLocks) lockedIn(g *route.Group) *lockedGroup {
+	for i := range rl.groups {
+		if rl.groups[i].group == g {
+			return &rl.groups[i]
 		}
 	}
-	t.register()
-	t.locked = append(t.locked, lockedGroup{group: g})
-	return &t.locked[len(t.locked)-1]
+	// A leader asks this node whether the holder of a lock is still open.
+	rl.txn.register()
+	rl.groups = append(rl.groups, lockedGroup{group: g})
+	return &rl.groups[len(rl.groups)-1]
 }
 
 // lockError says in this package's words why there is no lock.
@@ -387,16 +405,16 @@ func (w *table) lockError(err error) error {
 
 // optional drops the error of a lock that a write can do without, since Commit takes it
 // if it must.
-func (t *Txn) optional(err error) error {
+func (rl *RowLocks) optional(err error) error {
 	if errors.Is(err, replica.ErrTooManyLocks) {
-		t.unlocked = true
+		rl.unlocked = true
 		return nil
 	}
 	return err
 }
 
 // Unlocked reports whether the transaction has written, while it locked early, what it could not lock.
-func (t *Txn) Unlocked() bool { return t.unlocked }
+func (rl *RowLocks) Unlocked() bool { return rl.unlocked }
 
 // lockWritten locks rows that are about to be changed.
 // It reports whether they can be: after a change by others they are only locked, since
@@ -412,7 +430,7 @@ func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows [
 	if err == nil {
 		err = k.flush(ctx)
 	}
-	return !w.t.outdated, w.t.optional(err)
+	return !w.t.outdated, w.t.RowLocks.optional(err)
 }
 
 // lockKey locks the key of a write that somebody else's insert may want, if the
@@ -426,7 +444,7 @@ func (w *table) lockKey(ctx context.Context, l *writebuf.Buffer, shard schema.Sh
 	if err == nil {
 		err = k.flush(ctx)
 	}
-	return w.t.optional(err)
+	return w.t.RowLocks.optional(err)
 }
 
 // lockInserted locks the primary keys of rows to be inserted, if the transaction locks
@@ -434,7 +452,7 @@ func (w *table) lockKey(ctx context.Context, l *writebuf.Buffer, shard schema.Sh
 func (w *table) lockInserted(ctx context.Context, runs []run) error {
 	k := locker{w: w, strength: replica.Update}
 	for _, u := range runs {
-		if !w.t.insertsLocked(len(u.rows)) {
+		if !w.t.RowLocks.insertsLocked(len(u.rows)) {
 			break
 		}
 		shard, l := u.to.keyShard, u.to.keyList
@@ -448,11 +466,11 @@ func (w *table) lockInserted(ctx context.Context, runs []run) error {
 				shard, l = h.shard.ID, h.list
 			}
 			if err := k.add(ctx, l, shard, mvcc.Retract, false, key); err != nil {
-				return w.t.optional(err)
+				return w.t.RowLocks.optional(err)
 			}
 		}
 	}
-	return w.t.optional(k.flush(ctx))
+	return w.t.RowLocks.optional(k.flush(ctx))
 }
 
 // lockEntries is lockInserted for the entries of a batch that must be their row's alone.
@@ -461,7 +479,7 @@ func (w *table) lockEntries(ctx context.Context, runs []run) error {
 	for i := range w.entries.list {
 		e := &w.entries.state[i]
 		for _, u := range runs {
-			if !w.t.insertsLocked(len(u.rows)) {
+			if !w.t.RowLocks.insertsLocked(len(u.rows)) {
 				break
 			}
 			for _, r := range u.rows {
@@ -470,29 +488,30 @@ func (w *table) lockEntries(ctx context.Context, runs []run) error {
 				}
 				h := e.home[r]
 				if err := k.add(ctx, h.home, h.first(), mvcc.Retract, true, w.entryKey(i, r)); err != nil {
-					return w.t.optional(err)
+					return w.t.RowLocks.optional(err)
 				}
 			}
 		}
 	}
-	return w.t.optional(k.flush(ctx))
+	return w.t.RowLocks.optional(k.flush(ctx))
 }
 
 // insertsLocked reports whether the keys of n more inserts are to be locked early.
-func (t *Txn) insertsLocked(n int) bool {
-	if !t.Early || t.inserted >= earlyInserts {
+func (rl *RowLocks) insertsLocked(n int) bool {
+	if !rl.txn.Early || rl.inserted >= earlyInserts {
 		return false
 	}
-	t.inserted += n
+	rl.inserted += n
 	return true
 }
 
 // overtaken notes that another transaction has made something that the statement would
 // have seen had it begun later. A transaction that locks early begins it again.
-func (t *Txn) overtaken(e *ConflictError) error {
+func (rl *RowLocks) overtaken(e *ConflictError) error {
+	t := rl.txn
 	t.outdated = t.outdated || t.Early && t.isolation == ReadCommitted
 	// ON CONFLICT DO NOTHING is going to skip the key, and must not keep the lock that it has waited for.
-	if s := &t.statementLocks; t.outdated && s.skipsConflicts && t.mayGiveLocksBack() {
+	if s := &rl.statement; t.outdated && s.skipsConflicts && rl.mayGiveLocksBack() {
 		s.mustRetreat = true
 	}
 	return e
@@ -501,11 +520,11 @@ func (t *Txn) overtaken(e *ConflictError) error {
 // removed reports a conflict for an insert of a key that was deleted at ts, after the read
 // timestamp. Commit would refuse the insert anyway, but the transaction must not go on until then:
 // its snapshot still has the old row's index entries, which would all lead to the new row.
-func (t *Txn) removed(tbl *schema.Table, ts schema.Timestamp) error {
-	if ts <= t.readTS {
+func (rl *RowLocks) removed(tbl *schema.Table, ts schema.Timestamp) error {
+	if ts <= rl.txn.Snapshot.readTS {
 		return nil
 	}
-	return t.overtaken(&ConflictError{Table: tbl, Gone: true})
+	return rl.overtaken(&ConflictError{Table: tbl, Gone: true})
 }
 
 // Outdated reports whether the statement has met something that changed after it began.
@@ -524,7 +543,7 @@ func (t *Txn) Restart() error {
 	}
 	t.broken, t.outdated = nil, false
 	t.provisional = nil // nothing is left that it would have to confirm
-	t.forgetOwnRows()
+	t.RowLocks.forgetOwnRows()
 	for _, l := range t.buffered.Buffers {
 		if err := l.Cut(l.Seen); err != nil && t.broken == nil {
 			t.broken = err
@@ -532,7 +551,7 @@ func (t *Txn) Restart() error {
 	}
 	t.recount()
 	t.nesting.cut(t.nesting.firstChange)
-	t.restartLocks()
+	t.RowLocks.restart()
 	return t.broken
 }
 
@@ -542,29 +561,31 @@ const unlockTimeout = time.Second
 
 // unlock releases the advisory locks and the row locks that were taken from a savepoint's levels on.
 func (t *Txn) unlock(level, lockLevel uint32) {
-	t.unlockRows(lockLevel)
+	t.RowLocks.unlockRows(lockLevel)
 	if t.advisory != nil {
 		t.advisory.release(level)
 	}
 }
 
 // unlockRows releases the row locks whose level is at least from.
-func (t *Txn) unlockRows(from uint32) {
-	t.forgetOwnRows()
+func (rl *RowLocks) unlockRows(from uint32) {
+	// Those rows may be among the ones that lose their locks.
+	rl.forgetOwnRows()
 	var remote []*route.Group
-	for _, l := range t.locked {
+	for _, l := range rl.groups {
 		if local := l.group.Local(); local != nil {
-			local.Locks().Unlock(t.id, from)
+			local.Locks().Unlock(rl.txn.id, from)
 		} else {
 			remote = append(remote, l.group)
 		}
 	}
 	if len(remote) > 0 {
-		t.unlockRemote(remote, from)
+		rl.unlockRemote(remote, from)
 	}
 }
 
-func (t *Txn) unlockRemote(groups []*route.Group, from uint32) {
+func (rl *RowLocks) unlockRemote(groups []*route.Group, from uint32) {
+	t := rl.txn
 	limit := route.RetryFor
 	if t.done {
 		limit = unlockTimeout
@@ -582,11 +603,11 @@ func (t *Txn) unlockRemote(groups []*route.Group, from uint32) {
 	}
 }
 
-// heldLocks returns the locks that no commit record will protect, and whose leaders therefore have
+// held returns the locks that no commit record will protect, and whose leaders therefore have
 // to confirm them after the commit has its timestamp. It leaves out those on a sole voter here,
 // whose term ends only with this process. Advisory locks matter only to a transaction that writes
 // rows or, withDDL, changes the catalog.
-func (t *Txn) heldLocks(withDDL bool) (held []replica.HeldLocks, err error) {
+func (rl *RowLocks) held(withDDL bool) (held []replica.HeldLocks, err error) {
 	add := func(g *route.Group, term uint64, confirm bool) {
 		switch local := g.Local(); {
 		case term == 0:
@@ -596,10 +617,10 @@ func (t *Txn) heldLocks(withDDL bool) (held []replica.HeldLocks, err error) {
 			held = append(held, replica.HeldLocks{Group: g.ID(), Term: term})
 		}
 	}
-	for _, l := range t.locked {
+	for _, l := range rl.groups {
 		add(l.group, l.term, l.unwritten)
 	}
-	if a := t.Advisory; a != nil && a.term.Load() != 0 && (withDDL || len(t.buffered.Buffers) > 0) {
+	if a := rl.txn.Advisory; a != nil && a.term.Load() != 0 && (withDDL || len(rl.txn.buffered.Buffers) > 0) {
 		add(a.group(), a.term.Load(), true)
 	}
 	return held, err

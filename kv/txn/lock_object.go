@@ -15,7 +15,7 @@ func (t *Txn) UseSequence(ctx context.Context, id schema.ObjectID) error {
 	if err := t.usable(); err != nil {
 		return err
 	}
-	if err := t.lockBorrowed(ctx, schema.TableID(id), tablelock.RowExclusive, 0, t.lockWait(true)); err != nil {
+	if err := t.Loans.lockBorrowed(ctx, schema.TableID(id), tablelock.RowExclusive, 0, t.lockWait(true)); err != nil {
 		return err
 	}
 	return t.db.lockHere(ctx, t.holder(), schema.TableID(id), tablelock.RowExclusive, 0, t.lockWait(true))

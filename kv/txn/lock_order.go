@@ -47,60 +47,62 @@ type statementLocks struct {
 	skipsConflicts bool
 }
 
-// beginStatementLocks tells the locks of a new statement from those of the earlier ones.
-func (t *Txn) beginStatementLocks() {
-	if s := &t.statementLocks; s.isRestarting {
+// beginStatement tells the locks of a new statement from those of the earlier ones.
+func (rl *RowLocks) beginStatement() {
+	// A restart is the same statement, and keeps its level and what it has spent.
+	if s := &rl.statement; s.isRestarting {
 		s.isRestarting = false
 		return
 	}
-	from, ok := t.nextLockLevel()
-	t.statementLocks = statementLocks{from: from, isMixed: !ok}
+	from, ok := rl.nextLevel()
+	rl.statement = statementLocks{from: from, isMixed: !ok}
 }
 
-// nextLockLevel returns a level that only locks from now on have.
-func (t *Txn) nextLockLevel() (level uint32, ok bool) {
-	if len(t.locked) > 0 {
-		if t.lockLevel >= maxLockLevels {
+// nextLevel returns a level that only locks from now on have.
+func (rl *RowLocks) nextLevel() (level uint32, ok bool) {
+	// Without any lock so far, the present level is still unused.
+	if len(rl.groups) > 0 {
+		if rl.level >= maxLockLevels {
 			return 0, false
 		}
-		t.lockLevel++
+		rl.level++
 	}
-	return t.lockLevel, true
+	return rl.level, true
 }
 
-// restartLocks is the part of Restart that concerns row locks.
-func (t *Txn) restartLocks() {
-	s := &t.statementLocks
+// restart is the part of Restart that concerns row locks.
+func (rl *RowLocks) restart() {
+	s := &rl.statement
 	s.isRestarting, s.isOutOfOrder = true, s.spent > 0 && !s.mustRetreat
 	if s.mustRetreat {
 		s.mustRetreat, s.hasRetreated, s.spent = false, true, s.spent+retreatCost
-		t.unlockRows(s.from)
+		rl.unlockRows(s.from)
 	}
 }
 
 // MayLockOutOfOrder reports whether the statement may take its next locks in any order, where that is faster.
 // If it then has to wait, it gives its locks back and restarts, and the answer is no.
 func (t *Txn) MayLockOutOfOrder() bool {
-	s := &t.statementLocks
+	s := &t.RowLocks.statement
 	s.isOutOfOrder = s.isOutOfOrder || t.Early && !s.hasRetreated
 	return !s.hasRetreated
 }
 
 // mayRetreat reports whether the statement should give back its locks instead of waiting for long.
-func (t *Txn) mayRetreat() bool {
-	return t.statementLocks.isOutOfOrder && t.mayGiveLocksBack() && (t.Timeout == 0 || t.Timeout > restartPatience)
+func (rl *RowLocks) mayRetreat() bool {
+	return rl.statement.isOutOfOrder && rl.mayGiveLocksBack() && (rl.txn.Timeout == 0 || rl.txn.Timeout > restartPatience)
 }
 
 // mayGiveLocksBack reports whether the statement can restart without its locks. A cursor rules that out,
 // because a function of the statement may have fetched rows that have to stay locked.
-func (t *Txn) mayGiveLocksBack() bool {
-	s := &t.statementLocks
-	return !s.isMixed && s.spent < retreatBudget && t.nesting.cursors == 0
+func (rl *RowLocks) mayGiveLocksBack() bool {
+	s := &rl.statement
+	return !s.isMixed && s.spent < retreatBudget && rl.txn.nesting.cursors == 0
 }
 
 // retreat returns the error that restarts the statement without its locks.
-func (t *Txn) retreat() error {
-	t.outdated, t.statementLocks.mustRetreat = true, true
+func (rl *RowLocks) retreat() error {
+	rl.txn.outdated, rl.statement.mustRetreat = true, true
 	return ErrConflict
 }
 
@@ -176,14 +178,14 @@ func (w *table) lockInOrder(ctx context.Context, wanted []orderedKey, s replica.
 	}
 	// Keys that alternate between groups would need a request each. Usually none is locked, and then any order will do.
 	if slices.ContainsFunc(wanted, func(k orderedKey) bool { return k.list != wanted[0].list }) {
-		if from, ok := t.nextLockLevel(); ok {
+		if from, ok := t.RowLocks.nextLevel(); ok {
 			byGroup := slices.Clone(wanted)
 			sortByGroup(byGroup)
 			err := w.lockKeys(ctx, byGroup, s, replica.NoWait)
 			if _, isLocked := errors.AsType[*LockedError](err); !isLocked {
 				return err
 			}
-			t.unlockRows(from)
+			t.RowLocks.unlockRows(from)
 		}
 	}
 	return w.lockKeys(ctx, wanted, s, replica.WaitForLock)
@@ -201,8 +203,8 @@ func (w *table) lockKeys(ctx context.Context, wanted []orderedKey, s replica.Str
 			kind = mvcc.Retract
 		}
 		if err := k.add(ctx, key.list, key.shard, kind, key.isIndex, key.rowKey); err != nil {
-			return w.t.optional(err)
+			return w.t.RowLocks.optional(err)
 		}
 	}
-	return w.t.optional(k.flush(ctx))
+	return w.t.RowLocks.optional(k.flush(ctx))
 }

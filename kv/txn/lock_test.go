@@ -435,7 +435,7 @@ func TestWritesWithoutLocks(t *testing.T) {
 				}
 				err = tx.Update(bg, tbl, locatorsOf(old), batchOf(to), nil)
 			}
-			require.True(t, tx.Unlocked())
+			require.True(t, tx.RowLocks.Unlocked())
 			require.ErrorIs(t, err, c.err)
 			require.ErrorIs(t, tx.Commit(bg), c.err)
 			if c.err != nil {

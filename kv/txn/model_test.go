@@ -394,7 +394,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		require.NoError(t, x.tx.Statement(bg))
 		if x.iso == ReadCommitted || x.base == nil {
 			x.base, x.at = m.rows, m.now
-			m.snapshots = append(m.snapshots, modelSnapshot{x.tx.ReadTS(), m.rows})
+			m.snapshots = append(m.snapshots, modelSnapshot{x.tx.Snapshot.ReadTS(), m.rows})
 		}
 		x.seen = len(x.log)
 	}

@@ -157,7 +157,7 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *wri
 		return h.shard.ID, h.list, nil
 	}
 	id := w.route.keyShard(r.place())
-	s, ok := w.t.view.Shard(id)
+	s, ok := w.t.Snapshot.view.Shard(id)
 	if !ok {
 		return id, nil, ErrTableGone
 	}
@@ -175,7 +175,7 @@ func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		return t.fail(err)
 	}
 	if err := t.updateBatch(ctx, tbl, locators, b, old); err != nil {
-		return t.explainDuplicate(ctx, err)
+		return t.Committer.explainDuplicate(ctx, err)
 	}
 	if err := t.checkTimes(ctx, tbl, b, same); err != nil {
 		return t.fail(err)
@@ -215,7 +215,7 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 		return err
 	}
 	err = w.update(ctx, locators, b, old, rows)
-	if locked && err == nil && !t.unlocked && !w.removedRows && w.route.KeyCheck == layout.InRowPlace && !tbl.Sliced() {
+	if locked && err == nil && !t.RowLocks.unlocked && !w.removedRows && w.route.KeyCheck == layout.InRowPlace && !tbl.Sliced() {
 		w.lastUpdated = append(w.lastUpdated[:0], w.enc.Key(int(rows[len(rows)-1]))...)
 	}
 	if !locked && errors.Is(err, ErrDuplicateKey) {

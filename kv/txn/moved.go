@@ -20,22 +20,22 @@ var errMoved = fmt.Errorf("%w: its rows have moved to another group", ErrTableGo
 // view serves an older snapshot too, because shards move with their history.
 func (s statement) followMoves(ctx context.Context) error {
 	t := s.t
-	if t.view.PlacementRev() == t.db.opts.Cluster.View().PlacementRev() {
+	if t.Snapshot.view.PlacementRev() == t.db.opts.Cluster.View().PlacementRev() {
 		return nil
 	}
 	view, err := t.db.awaitViews(ctx, 0)
 	if err == nil {
-		t.view = view
+		t.Snapshot.view = view
 	}
 	return err
 }
 
 // checkGroup restarts a statement that has found a row before its shard has moved or merged.
 func (s statement) checkGroup(id schema.ShardID, found schema.GroupID) error {
-	if s.t.view.PlacementRev() == 0 {
+	if s.t.Snapshot.view.PlacementRev() == 0 {
 		return nil
 	}
-	if now, ok := s.t.view.CurrentShard(id); ok && (now.Group != found || now.ID != id) {
+	if now, ok := s.t.Snapshot.view.CurrentShard(id); ok && (now.Group != found || now.ID != id) {
 		s.t.outdated = true
 		return errMoved
 	}
@@ -46,7 +46,7 @@ func (s statement) checkGroup(id schema.ShardID, found schema.GroupID) error {
 // the statement found it, because a cursor cannot restart. The new place serves the lock's check just as
 // well: a move carries the row's history along, and a merge takes only versions that every snapshot sees.
 func (w *table) locateToLock(locator []byte, last *located) (located, error) {
-	if view := w.t.view; view.PlacementRev() != 0 {
+	if view := w.t.Snapshot.view; view.PlacementRev() != 0 {
 		if group, shard, key, err := mvcc.SplitLocator(locator); err == nil {
 			if now, ok := view.CurrentShard(shard); ok && (now.Group != group || now.ID != shard) {
 				locator = append(keys.AppendRowPrefix(nil, now.Group, now.ID), key...)

@@ -60,12 +60,12 @@ func (e *SelfModifiedError) Error() string { return "txn: row was changed by an 
 // The statement must not be Outdated.
 func (t *Txn) Suspend(changesRows bool) Suspended {
 	s := Suspended{
-		readTS: t.readTS, present: t.present, moment: t.moment, changes: t.changes, barriers: t.barriers,
+		readTS: t.Snapshot.readTS, present: t.Snapshot.present, moment: t.Snapshot.moment, changes: t.Snapshot.changes, barriers: t.Snapshot.barriers,
 		seen: make([]writebuf.Position, len(t.buffered.Buffers)), firstChange: t.nesting.firstChange, changesRows: changesRows,
-		statement: t.nesting.statement, locks: t.statementLocks,
+		statement: t.nesting.statement, locks: t.RowLocks.statement,
 	}
 	if t.isolation == ReadCommitted {
-		t.barriers = nil // Statement would clear the map
+		t.Snapshot.barriers = nil // Statement would clear the map
 	}
 	for i, l := range t.buffered.Buffers {
 		s.seen[i] = l.Seen
@@ -92,9 +92,9 @@ func (t *Txn) Resume(s *Suspended) {
 	if s.changesRows {
 		t.nesting.writers--
 	}
-	t.nesting.firstChange, t.nesting.statement, t.statementLocks = s.firstChange, s.statement, s.locks
+	t.nesting.firstChange, t.nesting.statement, t.RowLocks.statement = s.firstChange, s.statement, s.locks
 	if s.readTS != 0 { // else the inner statement has taken the transaction's first snapshot
-		t.readTS, t.present, t.moment, t.changes, t.barriers = s.readTS, s.present, s.moment, s.changes, s.barriers
+		t.Snapshot.readTS, t.Snapshot.present, t.Snapshot.moment, t.Snapshot.changes, t.Snapshot.barriers = s.readTS, s.present, s.moment, s.changes, s.barriers
 	}
 	for i, l := range t.buffered.Buffers {
 		if l.Seen = (writebuf.Position{}); i < len(s.seen) {

@@ -94,7 +94,7 @@ func TestReadAt(t *testing.T) {
 			}
 			p := rapid.SampledFrom(past).Draw(t, "moment")
 			tx = e.db.Begin(ReadCommitted)
-			require.NoError(t, tx.ReadAt(bg, p.at))
+			require.NoError(t, tx.Snapshot.ReadAt(bg, p.at))
 			all, err = tryScan(tx, read.Spec{Table: tbl})
 			if gone := (*read.PastError)(nil); tbl.History == 0 && errors.As(err, &gone) {
 				t.Log("refused")
@@ -146,7 +146,7 @@ func TestReadAtHalf(t *testing.T) {
 		require.NoError(t, err)
 		for at, rows := range map[schema.Timestamp]int{half: 0, now: 2} {
 			tx := e.db.Begin(ReadCommitted)
-			require.NoError(t, tx.ReadAt(bg, at))
+			require.NoError(t, tx.Snapshot.ReadAt(bg, at))
 			all, err := tryScan(tx, read.Spec{Table: tbl})
 			if rows == 0 {
 				var past *read.PastError
@@ -184,7 +184,7 @@ func TestReadAtKeeps(t *testing.T) {
 	write(1)
 	write(2)
 	tx := e.db.Begin(ReadCommitted)
-	require.NoError(t, tx.ReadAt(bg, at))
+	require.NoError(t, tx.Snapshot.ReadAt(bg, at))
 	require.NoError(t, e.begin(ReadCommitted).Commit(bg))
 	_, err = e.db.Garbage.Collect(bg)
 	require.NoError(t, err)

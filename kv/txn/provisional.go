@@ -201,7 +201,7 @@ type provisional struct {
 // error through ConfirmFailure. An error that wraps ErrConflict asks for another attempt with Statement.
 func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footprint) error {
 	view := t.db.opts.Cluster.View()
-	if t.usable() != nil || t.readTS != 0 || t.isolation != ReadCommitted {
+	if t.usable() != nil || t.Snapshot.readTS != 0 || t.isolation != ReadCommitted {
 		return t.Statement(ctx)
 	}
 	p := &provisional{t: t, footprint: f, isBlind: true}
@@ -242,17 +242,17 @@ func (p *provisional) begin(ctx context.Context, definitions int64, view *cluste
 			err = t.Reliance.Confirm() // other sessions will build on this timestamp
 		}
 		if err == nil && len(t.barred) == 0 {
-			db.baseline.note(t.readTS, definitions, view.PlacementRev(), in)
+			db.baseline.note(t.Snapshot.readTS, definitions, view.PlacementRev(), in)
 		}
 		return err
 	}
 	t.nesting.beginStatement()
-	t.changes, t.moment, t.view = db.tables.Changed.Now(), db.Leaders.Emptied.Now(), view
-	t.readTS = db.readers.holdFrom(t, at)
-	t.present, t.readsSince = t.readTS, t.readTS
+	t.Snapshot.changes, t.Snapshot.moment, t.Snapshot.view = db.tables.Changed.Now(), db.Leaders.Emptied.Now(), view
+	t.Snapshot.readTS = db.readers.holdFrom(t, at)
+	t.Snapshot.present, t.Snapshot.readsSince = t.Snapshot.readTS, t.Snapshot.readTS
 	t.lastStamp, t.stamped = db.readers.last(), time.Now() // for the commit's attempt
 	if local != nil {
-		t.vouched, t.vouchedFor = &replica.Vouched{UpTo: t.readTS, Terms: []replica.GroupTerm{in}}, view.PlacementRev()
+		t.Snapshot.vouched, t.Snapshot.vouchedFor = &replica.Vouched{UpTo: t.Snapshot.readTS, Terms: []replica.GroupTerm{in}}, view.PlacementRev()
 	}
 	t.provisional = p
 	return nil
@@ -271,7 +271,7 @@ func (t *Txn) LockWritten(ctx context.Context) error {
 // WatchTables returns a function that reports whether nobody has held an exclusive lock on a table of
 // the provisional statement since it began. The function may outlive the transaction.
 func (t *Txn) WatchTables() (areUntouched func() bool) {
-	changed, since, storages := &t.db.tables.Changed, t.changes, t.provisional.footprint.Storages
+	changed, since, storages := &t.db.tables.Changed, t.Snapshot.changes, t.provisional.footprint.Storages
 	return func() bool {
 		return !slices.ContainsFunc(storages, func(id schema.TableID) bool { return changed.Since(id, since) })
 	}
@@ -296,7 +296,7 @@ func (t *Txn) Confirm(ctx context.Context) error {
 	}
 	if p.isBlind {
 		// It has read nothing, so it can simply go on at the new timestamp.
-		t.readTS, t.present, t.view, p.isBlind = s.first, s.first, s.view, false
+		t.Snapshot.readTS, t.Snapshot.present, t.Snapshot.view, p.isBlind = s.first, s.first, s.view, false
 	} else if !s.vouched.Has(p.group.ID(), p.term) && !t.Reliance.Rely(p.groupTerm()) {
 		if err := p.confirmTerm(ctx); err != nil {
 			return err
@@ -391,7 +391,7 @@ func (p *provisional) afterCommit(ctx context.Context, err error) error {
 	case p == nil || errors.Is(err, ErrUnknown):
 		return err
 	case err == nil:
-		p.t.db.noteFresh(p.t.committedAt)
+		p.t.db.noteFresh(p.t.Committer.committedAt)
 		return nil
 	}
 	return p.confirmError(ctx, err)

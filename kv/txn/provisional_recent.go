@@ -51,7 +51,7 @@ func (p *provisional) openConfined(ctx context.Context, s read.Spec) (read.Scan,
 		s.Lo, s.Nulls, s.AtEnd = p.home.from, s.Nulls && s.Order.NullsFirst, errStale
 	}
 	lo, hi, nulls := s.Times()
-	groups, _ := p.t.view.ShardGroups(s.Table.Storage(), lo, hi, nulls)
+	groups, _ := p.t.Snapshot.view.ShardGroups(s.Table.Storage(), lo, hi, nulls)
 	if slices.ContainsFunc(groups, func(id schema.GroupID) bool { return id != p.group.ID() }) {
 		return nil, errStale
 	}

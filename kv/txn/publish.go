@@ -41,9 +41,9 @@ type With struct {
 // means that the change was not made, but for etcd.ErrClosed and etcd.ErrUnavailable, which
 // become ErrUnknown unless etcd.ErrNotWritten accompanies them.
 func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, with With) error) error {
-	err := t.protectLockedRows(ctx)
+	err := t.Committer.protectLockedRows(ctx)
 	if err == nil {
-		err = t.protectReads(ctx)
+		err = t.Committer.protectReads(ctx)
 	}
 	if err != nil {
 		_ = t.Rollback(ctx)
@@ -52,14 +52,14 @@ func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, 
 	return t.commit(ctx, func(ctx context.Context, with With) error {
 		err := publish(ctx, with)
 		if (errors.Is(err, etcd.ErrClosed) || errors.Is(err, etcd.ErrUnavailable)) && !errors.Is(err, etcd.ErrNotWritten) {
-			return t.doubt(err)
+			return t.Committer.doubt(err)
 		}
 		if err != nil {
 			return err
 		}
 		// Statements on other nodes must see the change once it has been acknowledged.
 		if err := t.db.announceCommitted(); err != nil {
-			return t.doubt(err)
+			return t.Committer.doubt(err)
 		}
 		// Only snapshots from before the announcement can use the entries that REINDEX has replaced. If the
 		// oracle does not answer, those entries are left to cleanup.Collector.ReleaseOrphanedIndexes.
@@ -83,9 +83,9 @@ func (db *DB) liftAboveAllSnapshots(ctx context.Context) error {
 }
 
 // doubt gives this coordinator up, because only its death can settle the transaction.
-func (t *Txn) doubt(err error) error {
-	t.db.isInDoubt.Store(true)
-	t.db.opts.Doubt()
+func (cm *Committer) doubt(err error) error {
+	cm.txn.db.isInDoubt.Store(true)
+	cm.txn.db.opts.Doubt()
 	return errors.Join(ErrUnknown, err)
 }
 
@@ -103,7 +103,8 @@ func (db *DB) announceCommitted() error {
 // protectLockedRows locks the tables in which the transaction has locked rows that it does not
 // write. Such row locks end with their leader's term, and a commit with DDL cannot be refused for
 // that afterwards, because its commit point comes before its timestamp.
-func (t *Txn) protectLockedRows(ctx context.Context) error {
+func (cm *Committer) protectLockedRows(ctx context.Context) error {
+	t := cm.txn
 	if !t.db.shared() || t.done {
 		return nil
 	}
@@ -118,16 +119,18 @@ func (t *Txn) protectLockedRows(ctx context.Context) error {
 }
 
 // publish makes the change and carries out what it decides.
-func (t *Txn) publish(ctx context.Context, publish func(ctx context.Context, with With) error, r resolution) error {
+func (cm *Committer) publish(ctx context.Context, publish func(ctx context.Context, with With) error, r resolution) error {
+	t := cm.txn
 	with := With{Tables: map[schema.TableID]uint32{}}
-	for _, v := range t.versions() {
+	for _, v := range cm.versions() {
 		with.Tables[v.Table] = v.Version
 	}
 	var err error
-	r.outcome, err = t.decide(ctx, publish, with, r.anchor)
+	r.outcome, err = cm.decide(ctx, publish, with, r.anchor)
+	// After ErrUnknown the decision may be stored, so the groups must keep their promises.
 	switch {
 	case err == nil:
-		t.committedAt = r.outcome.TS
+		cm.committedAt = r.outcome.TS
 		t.db.resolver.add(r)
 	case !errors.Is(err, ErrUnknown):
 		t.db.abort(t.id, r.anchor, append(r.groups, r.others...))
@@ -137,12 +140,13 @@ func (t *Txn) publish(ctx context.Context, publish func(ctx context.Context, wit
 
 // decide makes the change and tells the anchor. No statement takes its snapshot meanwhile,
 // unless the decision becomes overdue.
-func (t *Txn) decide(ctx context.Context, publish func(ctx context.Context, with With) error, with With, anchor *route.Group) (o replica.Outcome, err error) {
+func (cm *Committer) decide(ctx context.Context, publish func(ctx context.Context, with With) error, with With, anchor *route.Group) (o replica.Outcome, err error) {
+	t := cm.txn
 	t.db.publishing.Lock()
 	unlock := sync.OnceFunc(t.db.publishing.Unlock)
 	defer unlock()
 	if with.Since, err = t.db.Now(ctx); err == nil {
-		with.Decision = t.decision(anchor, with.Since)
+		with.Decision = cm.decision(anchor, with.Since)
 		err = publish(ctx, with)
 	}
 	if err != nil {
@@ -153,10 +157,10 @@ func (t *Txn) decide(ctx context.Context, publish func(ctx context.Context, with
 		defer time.AfterFunc(time.Until(t.db.overdueAt(live.DecisionKey(with.Decision))), unlock).Stop()
 	}
 	if o, err = decide(t.db.halted, t.id, anchor); err != nil {
-		return o, t.doubt(err)
+		return o, cm.doubt(err)
 	}
 	if err := t.db.closeDecision(t.db.halted, live.DecisionKey(with.Decision), with.Since, o.TS); err != nil {
-		return o, t.doubt(err) // the next coordinator does it
+		return o, cm.doubt(err) // the next coordinator does it
 	}
 	return o, nil
 }
@@ -203,7 +207,8 @@ func decide(ctx context.Context, txn replica.TxnID, anchor *route.Group) (replic
 //
 // The storages are those that the transaction has written, or has locked for more than a plain read.
 // Its locks end with its coordinator, and the decision then has to protect these tables instead.
-func (t *Txn) decision(anchor *route.Group, since schema.Timestamp) string {
+func (cm *Committer) decision(anchor *route.Group, since schema.Timestamp) string {
+	t := cm.txn
 	text := fmt.Appendf(nil, "%s %d %d", t.id, anchor.ID(), since)
 	storages := slices.AppendSeq(t.locks.Storages(tablelock.RowShare), maps.Keys(t.tables))
 	slices.Sort(storages)

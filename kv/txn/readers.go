@@ -12,7 +12,7 @@ import (
 // writes were checked: versions that only older reads could see are garbage.
 type readers struct {
 	mu sync.Mutex
-	// open are the transactions that hold a timestamp, Txn.hold.
+	// open are the transactions that hold a timestamp, Snapshot.hold.
 	open map[*Txn]struct{}
 	// newest is the highest timestamp at which anything has been read: all that comes
 	// reads above it, except AutocommitStatements.
@@ -28,12 +28,12 @@ type readers struct {
 // enter holds for t what it may read from now on. A transaction that has written keeps
 // the timestamp that it held before: its writes are checked at it.
 func (r *readers) enter(t *Txn) {
-	if t.hold != 0 && t.scope == nil && (len(t.buffered.Buffers) > 0 || t.nesting.needsOldSnapshot()) {
+	if t.Snapshot.hold != 0 && t.Snapshot.scope == nil && (len(t.buffered.Buffers) > 0 || t.nesting.needsOldSnapshot()) {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.hold, t.scope = max(r.newest, 1), nil
+	t.Snapshot.hold, t.Snapshot.scope = max(r.newest, 1), nil
 	r.open[t] = struct{}{}
 }
 
@@ -43,17 +43,17 @@ func (r *readers) read(t *Txn, at schema.Timestamp) {
 	defer r.mu.Unlock()
 	r.newest = max(r.newest, at)
 	if len(t.buffered.Buffers) == 0 && !t.nesting.needsOldSnapshot() {
-		t.hold = at
+		t.Snapshot.hold = at
 	}
 }
 
 func (r *readers) leave(t *Txn) {
-	if t.hold == 0 {
+	if t.Snapshot.hold == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.hold, t.scope = 0, nil
+	t.Snapshot.hold, t.Snapshot.scope = 0, nil
 	delete(r.open, t)
 }
 
@@ -61,7 +61,7 @@ func (r *readers) leave(t *Txn) {
 func (r *readers) pin(p, t *Txn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p.hold, p.scope = cmp.Or(t.hold, t.present), t.scope
+	p.Snapshot.hold, p.Snapshot.scope = cmp.Or(t.Snapshot.hold, t.Snapshot.present), t.Snapshot.scope
 	r.open[p] = struct{}{}
 }
 
@@ -85,12 +85,12 @@ func (r *readers) horizon() manager.Horizon {
 	defer r.mu.Unlock()
 	h := manager.Horizon{All: r.newest}
 	for t := range r.open {
-		if t.scope == nil || len(t.scope.storages) > maxHeldTables {
-			h.All = min(h.All, t.hold)
+		if t.Snapshot.scope == nil || len(t.Snapshot.scope.storages) > maxHeldTables {
+			h.All = min(h.All, t.Snapshot.hold)
 			continue
 		}
-		for storage := range t.scope.storages {
-			h.Hold(storage, t.hold)
+		for storage := range t.Snapshot.scope.storages {
+			h.Hold(storage, t.Snapshot.hold)
 		}
 	}
 	r.released, r.recent = max(r.released, h.All), [2]schema.Timestamp{r.recent[1], r.newest}
@@ -105,7 +105,7 @@ func (r *readers) horizon() manager.Horizon {
 func (r *readers) holdFrom(t *Txn, ts schema.Timestamp) schema.Timestamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.hold = max(ts, r.released, r.recent[0])
-	r.newest, r.open[t] = max(r.newest, t.hold), struct{}{}
-	return t.hold
+	t.Snapshot.hold = max(ts, r.released, r.recent[0])
+	r.newest, r.open[t] = max(r.newest, t.Snapshot.hold), struct{}{}
+	return t.Snapshot.hold
 }

@@ -14,7 +14,7 @@ import (
 // reads just below those commits instead. It still sees every commit that any client knows of.
 // If it writes a row of one of those commits, it hits a write conflict like any other, and restarts.
 func (t *Txn) AutocommitStatement(ctx context.Context, definitions int64) error {
-	first := t.readTS == 0
+	first := t.Snapshot.readTS == 0
 	if err := t.Statement(ctx); err != nil {
 		return err
 	}
@@ -23,8 +23,8 @@ func (t *Txn) AutocommitStatement(ctx context.Context, definitions int64) error 
 		return nil
 	}
 	if visible, pending := t.db.opts.Host.Visible(); pending {
-		t.readTS = t.db.readers.lower(t, visible, definitions)
-		t.present = t.readTS
+		t.Snapshot.readTS = t.db.readers.lower(t, visible, definitions)
+		t.Snapshot.present = t.Snapshot.readTS
 	}
 	return nil
 }
@@ -37,8 +37,8 @@ func (r *readers) lower(t *Txn, to schema.Timestamp, definitions int64) schema.T
 	// after a change of the catalog keeps its new timestamp, and later ones do not go below it. This
 	// also covers the commits from before the node started.
 	if r.floor == 0 || definitions != r.definitions {
-		r.floor, r.definitions = max(r.floor, t.hold), definitions
+		r.floor, r.definitions = max(r.floor, t.Snapshot.hold), definitions
 	}
-	t.hold = min(t.hold, max(to, r.floor, r.released))
-	return t.hold
+	t.Snapshot.hold = min(t.Snapshot.hold, max(to, r.floor, r.released))
+	return t.Snapshot.hold
 }

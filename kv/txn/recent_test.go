@@ -51,7 +51,7 @@ func TestQueryReadsBelowPendingCommits(t *testing.T) {
 		for range 3 {
 			finish = pend()
 			early, before := query(definitions), want
-			require.LessOrEqual(t, e.db.horizon(), early.ReadTS())
+			require.LessOrEqual(t, e.db.horizon(), early.Snapshot.ReadTS())
 			expect(query(definitions), before)
 			finish()
 			e.collectAll(tbl)

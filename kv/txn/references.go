@@ -32,37 +32,38 @@ func (db *DB) AllowsReferences(tbl *schema.Table) bool {
 //
 // It reports false if the transaction is too large for this, or the row is certain to be missing. The caller
 // then has to look for the row and lock it.
-func (t *Txn) ReferAtCommit(ctx context.Context, tbl *schema.Table, key []vector.Datum) (bool, error) {
+func (cm *Committer) ReferAtCommit(ctx context.Context, tbl *schema.Table, key []vector.Datum) (bool, error) {
+	t := cm.txn
 	// A large commit would lose too much work, and has to be free to take a timestamp in the future.
-	if !t.CallerRetries || t.reads != nil || t.buffered.Bytes() > MaxProvisionalBytes || !t.db.AllowsReferences(tbl) {
+	if !t.CallerRetries || t.Snapshot.reads != nil || t.buffered.Bytes() > MaxProvisionalBytes || !t.db.AllowsReferences(tbl) {
 		return false, nil
 	}
 	w, err := t.writes(ctx, tbl) // the table's lock keeps the row in its group, and holds up DDL
 	if err != nil {
 		return false, err
 	}
-	placement, sn := layout.Of(tbl), localscan.Snapshot{Env: &t.db.local, View: t.view}
+	placement, sn := layout.Of(tbl), localscan.Snapshot{Env: &t.db.local, View: t.Snapshot.view}
 	home, _ := sn.HomeShards(&read.Spec{Table: tbl, Key: key, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, w.codec, &placement, key)
 	if len(home) != 1 {
 		return false, nil
 	}
 	locator := localscan.LocatorOf(w.codec, &home[0], key)
-	if slices.ContainsFunc(t.references, func(other []byte) bool { return bytes.Equal(other, locator) }) {
+	if slices.ContainsFunc(cm.references, func(other []byte) bool { return bytes.Equal(other, locator) }) {
 		return true, nil
 	}
-	if len(t.references) == replica.MaxReferences {
+	if len(cm.references) == replica.MaxReferences {
 		return false, nil
 	}
-	t.references = append(t.references, locator)
+	cm.references = append(cm.references, locator)
 	return true, nil
 }
 
 // ForgetReferences takes back all calls of ReferAtCommit, because the caller will lock the rows instead.
-func (t *Txn) ForgetReferences() { t.references = nil }
+func (cm *Committer) ForgetReferences() { cm.references = nil }
 
 // referenceCheck returns the replica.DecideRequest.Validate of a two-phase commit with references.
-func (t *Txn) referenceCheck() func(context.Context, schema.Timestamp) error {
-	router, references := t.db.router, t.references // the anchor may call back after the transaction has ended
+func (cm *Committer) referenceCheck() func(context.Context, schema.Timestamp) error {
+	router, references := cm.txn.db.router, cm.references // the anchor may call back after the transaction has ended
 	return func(ctx context.Context, commit schema.Timestamp) error {
 		if slices.Contains(router.CheckReferences(ctx, references, commit), false) {
 			return errReferenceRefused

@@ -67,8 +67,8 @@ func (r *router) init(t *Txn, tbl *schema.Table) {
 	// Slices may have been dropped until the writer got its lock. A reader without a lock, such as Check,
 	// must not follow a later merge.
 	view := t.db.opts.Cluster.View()
-	if t.view != nil && view.PlacementRev() != t.view.PlacementRev() {
-		view = t.view
+	if t.Snapshot.view != nil && view.PlacementRev() != t.Snapshot.view.PlacementRev() {
+		view = t.Snapshot.view
 	}
 	r.merged, r.closed, r.newSlices = view.Merged(tbl.Storage()), view.Closed(tbl.Storage()), nil
 	if tbl.Partitions > 1 {

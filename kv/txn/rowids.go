@@ -25,7 +25,7 @@ func (t *Txn) rowIDs(ctx context.Context, tbl *schema.Table, n int) (first schem
 	pool, spare := &t.db.idPool, 0
 	// Users expect a regular table to return its rows in the order of their inserts, through whichever nodes.
 	if t.IsProvisional() && tbl.Sliced() && n <= statementIDs {
-		if first, ok := pool.take(n, t.readTS); ok {
+		if first, ok := pool.take(n, t.Snapshot.readTS); ok {
 			return first, nil
 		}
 		spare = pooledIDs

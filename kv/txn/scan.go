@@ -19,37 +19,37 @@ import (
 // Scan opens a read at the statement's timestamp. The scan must be closed before the transaction's
 // commit or rollback.
 func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
-	if err = t.beginRead(ctx); err == nil {
+	if err = t.Snapshot.beginRead(ctx); err == nil {
 		err = t.statement().checkPastOfAllGroups(ctx, s.Table)
 	}
 	switch {
 	case err != nil:
-	case t.predates(s.Table):
+	case t.Snapshot.predates(s.Table):
 		return noRows{}, nil
 	case t.provisional.isConfined():
 		sc, err = t.provisional.openConfined(ctx, s)
-	case t.byKey.wanted != nil:
-		sc, err = t.byKey.scan(ctx, t.statement(), &s)
+	case t.RowLocks.byKey.wanted != nil:
+		sc, err = t.RowLocks.byKey.scan(ctx, t.statement(), &s)
 	default:
 		sc, err = t.statement().open(ctx, &s)
 	}
 	if err == nil {
-		if err = t.checkNotDropped(&s); err != nil {
+		if err = t.Snapshot.checkNotDropped(&s); err != nil {
 			err = errors.Join(err, sc.Close())
 		}
 	}
 	if err != nil {
-		return nil, t.scanError(s.Table, err)
+		return nil, t.Snapshot.scanError(s.Table, err)
 	}
-	t.noteScan(&s)
+	t.Snapshot.noteScan(&s)
 	return sc, nil
 }
 
 // predates reports whether the snapshot sees a table as empty, although rows with older timestamps are stored.
 // Other transactions get ErrTableGone: ReadCommitted restarts with a later snapshot, a serializable one could not
 // validate the read, and a writer would miss its own rows.
-func (t *Txn) predates(tbl *schema.Table) bool {
-	return tbl.IsCreatedAfter(t.readTS) && t.isolation == RepeatableRead && t.reads == nil && !t.past && t.tables[tbl.Storage()] == nil
+func (sn *Snapshot) predates(tbl *schema.Table) bool {
+	return tbl.IsCreatedAfter(sn.readTS) && sn.txn.isolation == RepeatableRead && sn.reads == nil && !sn.past && sn.txn.tables[tbl.Storage()] == nil
 }
 
 // noRows is an empty read.Scan, and its Reader.
@@ -69,7 +69,7 @@ func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
 	if !t.db.shared() || t.provisional.isConfined() {
 		return false, nil
 	}
-	if err := t.beginRead(ctx); err != nil || t.predates(s.Table) {
+	if err := t.Snapshot.beginRead(ctx); err != nil || t.Snapshot.predates(s.Table) {
 		return false, err
 	}
 	return t.statement().remote().Divisible(&s)
@@ -84,18 +84,18 @@ func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
 // while it runs, and otherwise lasts as long as ctx. After an error the caller closes what it has
 // opened.
 func (t *Txn) AtSites(ctx context.Context, s read.Spec, open func(ctx context.Context, node schema.NodeID, request []byte) error) error {
-	err := t.beginRead(ctx)
+	err := t.Snapshot.beginRead(ctx)
 	if err == nil {
 		err = t.statement().checkPastOfAllGroups(ctx, s.Table)
 	}
 	if err == nil {
-		t.noteScan(&s)
+		t.Snapshot.noteScan(&s)
 		err = t.statement().remote().AtSites(ctx, &s, open)
 	}
 	if err == nil {
-		err = t.checkNotDropped(&s)
+		err = t.Snapshot.checkNotDropped(&s)
 	}
-	return t.scanError(s.Table, err)
+	return t.Snapshot.scanError(s.Table, err)
 }
 
 // Visit opens a request that AtSites has produced, on this node or another. The result can only
@@ -130,11 +130,12 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 }
 
 // beginRead makes sure that the transaction is usable and has a read timestamp.
-func (t *Txn) beginRead(ctx context.Context) error {
+func (sn *Snapshot) beginRead(ctx context.Context) error {
+	t := sn.txn
 	if err := t.usable(); err != nil {
 		return err
 	}
-	if t.readTS != 0 {
+	if sn.readTS != 0 {
 		return t.provisional.beforeRead(ctx)
 	}
 	return t.Statement(ctx)
@@ -142,29 +143,29 @@ func (t *Txn) beginRead(ctx context.Context) error {
 
 // scanError gives the error of opening a scan its final form, and marks the statement for a
 // restart if a later snapshot would do.
-func (t *Txn) scanError(tbl *schema.Table, err error) error {
-	if errors.Is(err, ErrTableGone) && t.isolation == ReadCommitted {
-		t.outdated = true
+func (sn *Snapshot) scanError(tbl *schema.Table, err error) error {
+	if errors.Is(err, ErrTableGone) && sn.txn.isolation == ReadCommitted {
+		sn.txn.outdated = true
 	}
 	return txnerr.WithTable(tbl, err)
 }
 
 // recordsReads reports whether reads of a table have to be validated. No other transaction can write
 // a kept table, or a storage that this one has created or taken from a kept table.
-func (t *Txn) recordsReads(tbl *schema.Table) bool {
-	if t.reads == nil || tbl.Kept != nil {
+func (sn *Snapshot) recordsReads(tbl *schema.Table) bool {
+	if sn.reads == nil || tbl.Kept != nil {
 		return false
 	}
-	if !t.locks.Has(tbl.Storage(), tablelock.AccessExclusive) {
+	if !sn.txn.locks.Has(tbl.Storage(), tablelock.AccessExclusive) {
 		return true
 	}
-	committed := t.db.opts.Table(tbl.Storage())
+	committed := sn.txn.db.opts.Table(tbl.Storage())
 	return committed != nil && committed.Kept == nil
 }
 
 // noteScan records the rows that a Spec asks for, if the transaction is serializable.
-func (t *Txn) noteScan(spec *read.Spec) {
-	if t.recordsReads(spec.Table) {
-		t.reads.AddScan(spec, t.readsSince)
+func (sn *Snapshot) noteScan(spec *read.Spec) {
+	if sn.recordsReads(spec.Table) {
+		sn.reads.AddScan(spec, sn.readsSince)
 	}
 }

@@ -57,13 +57,14 @@ type scheduledCommit struct {
 }
 
 // book reserves a commit timestamp in the near future.
-func (t *Txn) book(ctx context.Context, parts []participant) (*scheduledCommit, error) {
+func (cm *Committer) book(ctx context.Context, parts []participant) (*scheduledCommit, error) {
+	t := cm.txn
 	c := &scheduledCommit{t: t, parts: parts}
 	for _, p := range parts {
 		c.left = append(c.left, p.staged)
 	}
 	r := tso.BookingRequest{Txn: t.id, Count: t.buffered.Changes() + replica.FeedFrame + 1, Lead: c.lead()}
-	for _, l := range t.locked {
+	for _, l := range t.RowLocks.groups {
 		if l.unwritten {
 			r.LockedGroups = append(r.LockedGroups, l.group.ID())
 		}
@@ -145,8 +146,8 @@ func (c *scheduledCommit) endBeforeUnlocking() bool {
 	if hasEnded, _ := c.update(tso.End, 0); hasEnded {
 		return true
 	}
-	settle := c.t.settleLater
-	c.t.settleLater = func(ctx context.Context) bool {
+	settle := c.t.Committer.settleLater
+	c.t.Committer.settleLater = func(ctx context.Context) bool {
 		now, err := c.t.db.opts.Oracle.UpdateBooking(ctx, tso.BookingUpdate{Action: tso.End, Txn: c.t.id})
 		return err == nil && now > c.ts && (settle == nil || settle(ctx))
 	}

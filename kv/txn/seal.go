@@ -68,10 +68,10 @@ func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID, storag
 	if err := t.statement().local().Barrier(ctx, g, 0); err != nil {
 		return nil, err
 	}
-	snap := db.opts.Host.Rows().Snapshot(mark, func(id schema.GroupID) bool { return id == g }, 0, t.readTS)
+	snap := db.opts.Host.Rows().Snapshot(mark, func(id schema.GroupID) bool { return id == g }, 0, t.Snapshot.readTS)
 	return &seal.Read{
-		Snapshot: snap, Timestamp: t.readTS, Horizon: horizon,
-		Emptied: func(storage schema.TableID) bool { return db.Leaders.Emptied.Since(storage, t.moment) },
+		Snapshot: snap, Timestamp: t.Snapshot.readTS, Horizon: horizon,
+		Emptied: func(storage schema.TableID) bool { return db.Leaders.Emptied.Since(storage, t.Snapshot.moment) },
 		End: func() error {
 			defer rollback()
 			return snap.Close()

@@ -55,19 +55,19 @@ func (c ChangeSet) Newest() schema.Timestamp {
 //     temporary tables, keeps the ID.
 //   - Expire and DropSlices remove whole slices; see StoredRanges. If a later write creates such a
 //     slice again, that write is reported like any other.
-func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64, since schema.Timestamp) (ChangeSet, error) {
-	if err := t.beginRead(ctx); err != nil {
+func (sn *Snapshot) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64, since schema.Timestamp) (ChangeSet, error) {
+	if err := sn.beginRead(ctx); err != nil {
 		return ChangeSet{}, err
 	}
-	q := changeQuery{t.statement().Point(tbl.Storage()), read.TimeRangeOf(tbl, lo, hi), min(since, t.readTS)}
-	if t.recordsReads(tbl) {
-		t.reads.AddTimes(tbl.Storage(), q.bounds)
+	q := changeQuery{sn.txn.statement().Point(tbl.Storage()), read.TimeRangeOf(tbl, lo, hi), min(since, sn.readTS)}
+	if sn.recordsReads(tbl) {
+		sn.reads.AddTimes(tbl.Storage(), q.bounds)
 	}
-	set, err := t.committedChanges(ctx, &q)
-	if err := cmp.Or(t.checkTable(tbl), err); err != nil {
-		return ChangeSet{}, t.scanError(tbl, err)
+	set, err := sn.committedChanges(ctx, &q)
+	if err := cmp.Or(sn.checkTable(tbl), err); err != nil {
+		return ChangeSet{}, sn.scanError(tbl, err)
 	}
-	if w := t.tables[tbl.Storage()]; w != nil {
+	if w := sn.txn.tables[tbl.Storage()]; w != nil {
 		for _, own := range w.times.spans {
 			set.add(q.bounds, own.times, Uncommitted)
 		}
@@ -80,20 +80,20 @@ func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64,
 }
 
 // ShardsRev returns a number that differs between two statements if a table has gained or lost a shard.
-func (t *Txn) ShardsRev(tbl *schema.Table) int64 { return t.view.TableShardsRev(tbl.Storage()) }
+func (sn *Snapshot) ShardsRev(tbl *schema.Table) int64 { return sn.view.TableShardsRev(tbl.Storage()) }
 
 // StoredRanges returns the sorted, disjoint ranges in [lo, hi) in which a table has slices. The
 // statement finds no rows at other times.
-func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64) (ranges []read.TimeRange, err error) {
-	if err := t.beginRead(ctx); err != nil {
+func (sn *Snapshot) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64) (ranges []read.TimeRange, err error) {
+	if err := sn.beginRead(ctx); err != nil {
 		return nil, err
 	}
-	if err := t.checkTable(tbl); err != nil {
-		return nil, t.scanError(tbl, err)
+	if err := sn.checkTable(tbl); err != nil {
+		return nil, sn.scanError(tbl, err)
 	}
 	bounds := read.TimeRangeOf(tbl, lo, hi)
-	if t.recordsReads(tbl) {
-		t.reads.AddTimes(tbl.Storage(), bounds)
+	if sn.recordsReads(tbl) {
+		sn.reads.AddTimes(tbl.Storage(), bounds)
 	}
 	add := func(times mvcc.TimeSpan) {
 		r, last := bounds.Clip(times), len(ranges)-1
@@ -106,8 +106,8 @@ func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64)
 		}
 	}
 	var listed *cluster.MergedRange
-	for _, s := range t.view.Shards(tbl.Storage(), bounds.Lo, bounds.Hi, !tbl.Sliced()) {
-		if merged := t.view.Merged(tbl.Storage()).At(s.ID.Start); merged == nil {
+	for _, s := range sn.view.Shards(tbl.Storage(), bounds.Lo, bounds.Hi, !tbl.Sliced()) {
+		if merged := sn.view.Merged(tbl.Storage()).At(s.ID.Start); merged == nil {
 			add(read.SliceTimes(&s))
 		} else if merged != listed {
 			for start := range merged.Slices(merged.Start, merged.End) {
@@ -166,8 +166,9 @@ type changeQuery struct {
 }
 
 // committedChanges collects the changes of all groups that have shards within the query's bounds.
-func (t *Txn) committedChanges(ctx context.Context, q *changeQuery) (set ChangeSet, err error) {
-	groups, _ := t.view.ShardGroups(q.point.Storage, q.bounds.Lo, q.bounds.Hi, true)
+func (sn *Snapshot) committedChanges(ctx context.Context, q *changeQuery) (set ChangeSet, err error) {
+	t := sn.txn
+	groups, _ := sn.view.ShardGroups(q.point.Storage, q.bounds.Lo, q.bounds.Hi, true)
 	if !t.db.shared() {
 		for _, id := range groups {
 			g, err := t.db.local.Group(id)
@@ -177,9 +178,9 @@ func (t *Txn) committedChanges(ctx context.Context, q *changeQuery) (set ChangeS
 			if err != nil {
 				return set, err
 			}
-			set.addGroup(g, t.view, q)
+			set.addGroup(g, sn.view, q)
 		}
-		return set, t.remembered(q.point.Storage)
+		return set, sn.remembered(q.point.Storage)
 	}
 	sets := make([]ChangeSet, len(groups))
 	err = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {

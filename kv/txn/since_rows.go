@@ -17,28 +17,29 @@ import (
 )
 
 // ChangedRows returns the rows of a table that differ in some columns between a snapshot at since and
-// the statement of t. It has the same two blind spots as Txn.ChangedSince.
+// the statement of t. It has the same two blind spots as Snapshot.ChangedSince.
 //
 // The changes are unknown if there are too many, if t has written the table, or if the old versions
 // have been collected. The tables in Options.Tracked keep those for layout.TrackedHistory.
-func (t *Txn) ChangedRows(ctx context.Context, tbl *schema.Table, columns []int, since schema.Timestamp) (all read.RowChanges, err error) {
-	if err := t.beginRead(ctx); err != nil {
+func (sn *Snapshot) ChangedRows(ctx context.Context, tbl *schema.Table, columns []int, since schema.Timestamp) (all read.RowChanges, err error) {
+	t := sn.txn
+	if err := sn.beginRead(ctx); err != nil {
 		return all, err
 	}
 	w, unknown := t.tables[tbl.Storage()], read.RowChanges{IsUnknown: true}
 	if w != nil && (len(w.times.spans) > 0 || w.times.nulls) {
 		return unknown, nil
 	}
-	if t.recordsReads(tbl) {
-		t.reads.AddTimes(tbl.Storage(), read.TimeRangeOf(tbl, math.MinInt64, math.MaxInt64))
+	if sn.recordsReads(tbl) {
+		sn.reads.AddTimes(tbl.Storage(), read.TimeRangeOf(tbl, math.MinInt64, math.MaxInt64))
 	}
-	q := rowQuery{t.statement().Point(tbl.Storage()), tbl, columns, min(since, t.readTS)}
-	groups, _ := t.view.ShardGroups(tbl.Storage(), math.MinInt64, math.MaxInt64, true)
+	q := rowQuery{t.statement().Point(tbl.Storage()), tbl, columns, min(since, sn.readTS)}
+	groups, _ := sn.view.ShardGroups(tbl.Storage(), math.MinInt64, math.MaxInt64, true)
 	// The groups are asked in turn, because each answer may take all the memory that is allowed.
 	for _, id := range groups {
 		found, err := q.ask(ctx, t, id)
-		if err := cmp.Or(t.checkTable(tbl), err); err != nil {
-			return read.RowChanges{}, t.scanError(tbl, err)
+		if err := cmp.Or(sn.checkTable(tbl), err); err != nil {
+			return read.RowChanges{}, sn.scanError(tbl, err)
 		}
 		if all.Merge(found); all.IsUnknown {
 			break
@@ -70,9 +71,9 @@ func (q *rowQuery) ask(ctx context.Context, t *Txn, id schema.GroupID) (found re
 		err = t.statement().local().Barrier(ctx, id, q.point.Storage)
 	}
 	if err == nil {
-		found, err = q.answer(ctx, t.db, g, t.view)
+		found, err = q.answer(ctx, t.db, g, t.Snapshot.view)
 	}
-	return found, cmp.Or(err, t.remembered(q.point.Storage))
+	return found, cmp.Or(err, t.Snapshot.remembered(q.point.Storage))
 }
 
 // answerAtSite answers the query at the leader of a group, in a cluster.

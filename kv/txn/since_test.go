@@ -40,9 +40,9 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 	if m.tbl.Sliced() && rapid.Bool().Draw(t, "bounded") {
 		lo, hi = rapid.Int64Range(-4, 2).Draw(t, "lo")*5e5, rapid.Int64Range(0, 6).Draw(t, "hi")*5e5
 	}
-	set, err := tx.ChangedSince(bg, m.tbl, lo, hi, snapshots[0].at)
+	set, err := tx.Snapshot.ChangedSince(bg, m.tbl, lo, hi, snapshots[0].at)
 	require.NoError(t, err)
-	stored, err := tx.StoredRanges(bg, m.tbl, lo, hi)
+	stored, err := tx.Snapshot.StoredRanges(bg, m.tbl, lo, hi)
 	require.NoError(t, err)
 	for _, r := range view {
 		if r.ts != null && lo <= r.ts && r.ts < hi {
@@ -50,7 +50,7 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 		}
 	}
 	for _, s := range snapshots {
-		if s.at > tx.ReadTS() {
+		if s.at > tx.Snapshot.ReadTS() {
 			break
 		}
 		m.checkChangedRows(t, tx, view, s)
@@ -71,7 +71,7 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 // checkChangedRows asserts that ChangedRows, if it knows them, returns the values in which a statement's
 // view differs from a snapshot, and none that neither of them has.
 func (m *model) checkChangedRows(t *rapid.T, tx *Txn, view map[string]row, s modelSnapshot) {
-	changes, err := tx.ChangedRows(bg, m.tbl, []int{0, 1, 2, 3}, s.at)
+	changes, err := tx.Snapshot.ChangedRows(bg, m.tbl, []int{0, 1, 2, 3}, s.at)
 	require.NoError(t, err)
 	if changes.IsUnknown {
 		return
@@ -100,7 +100,7 @@ func (m *model) checkChangedRows(t *rapid.T, tx *Txn, view map[string]row, s mod
 func (e *env) changedSince(tbl *schema.Table, since schema.Timestamp) (ranges []read.TimeRange) {
 	tx := e.begin(ReadCommitted)
 	defer func() { e.must(tx.Rollback(bg)) }()
-	set, err := tx.ChangedSince(bg, tbl, math.MinInt64, math.MaxInt64, since)
+	set, err := tx.Snapshot.ChangedSince(bg, tbl, math.MinInt64, math.MaxInt64, since)
 	e.must(err)
 	for _, r := range set.Ranges {
 		ranges = append(ranges, read.TimeRange{Lo: r.Lo, Hi: r.Hi})
@@ -135,7 +135,7 @@ func TestChangedSinceIsFinerThanAShard(t *testing.T) {
 		rows := scan(t, tx, read.Spec{Table: tbl})[1:2]
 		e.must(tx.Delete(bg, tbl, locatorsOf(rows), vector.Rows{N: 1}, batchOf(rowsOf(rows))))
 		e.must(tx.Statement(bg))
-		own, err := tx.ChangedSince(bg, tbl, 0, 1000, since)
+		own, err := tx.Snapshot.ChangedSince(bg, tbl, 0, 1000, since)
 		e.must(err)
 		require.Equal(t, ChangeSet{Ranges: []ChangedRange{{200, 201, Uncommitted}}}, own, shape.name)
 		e.must(tx.Commit(bg))
@@ -235,7 +235,7 @@ func TestChangedRowsOutliveTheLog(t *testing.T) {
 		defer func() { e.must(tx.Rollback(bg)) }()
 		_, err := e.db.Garbage.Collect(bg)
 		e.must(err)
-		c, err := tx.ChangedRows(bg, of, []int{1}, since)
+		c, err := tx.Snapshot.ChangedRows(bg, of, []int{1}, since)
 		e.must(err)
 		return c
 	}

@@ -26,7 +26,7 @@ func (t *Txn) statement() statement { return statement{t} }
 func (s statement) local() *localscan.Snapshot {
 	t := s.t
 	return &localscan.Snapshot{
-		Env: &t.db.local, Owner: s, Txn: t.id, At: t.readTS, Present: t.present, View: t.view, Barriers: &t.barriers,
+		Env: &t.db.local, Owner: s, Txn: t.id, At: t.Snapshot.readTS, Present: t.Snapshot.present, View: t.Snapshot.view, Barriers: &t.Snapshot.barriers,
 		Vouched: s.vouched(),
 	}
 }
@@ -34,8 +34,8 @@ func (s statement) local() *localscan.Snapshot {
 // vouched returns the leaders that the statement need not confirm. A move of shards voids the list: a
 // leader may have been deposed since, and then lacks the shards that have come to its group.
 func (s statement) vouched() *replica.Vouched {
-	if t := s.t; t.vouched != nil && t.view.PlacementRev() == t.vouchedFor {
-		return t.vouched
+	if t := s.t; t.Snapshot.vouched != nil && t.Snapshot.view.PlacementRev() == t.Snapshot.vouchedFor {
+		return t.Snapshot.vouched
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (s statement) open(ctx context.Context, spec *read.Spec) (read.Scan, error)
 	return s.local().Open(ctx, spec)
 }
 
-func (s statement) CheckTable(tbl *schema.Table) error { return s.t.checkTable(tbl) }
+func (s statement) CheckTable(tbl *schema.Table) error { return s.t.Snapshot.checkTable(tbl) }
 
 func (s statement) Verify(ctx context.Context, tbl *schema.Table, index schema.TableID, mark store.Mark, groups []*replica.Group) (err error) {
 	if db := s.t.db; db.shared() {
@@ -65,28 +65,28 @@ func (s statement) Verify(ctx context.Context, tbl *schema.Table, index schema.T
 		point.Index = index
 		err = site{db}.Verify(ctx, point, mark, groups)
 	} else {
-		err = s.t.remembered(tbl.Storage())
+		err = s.t.Snapshot.remembered(tbl.Storage())
 	}
-	return cmp.Or(s.t.checkTable(tbl), err)
+	return cmp.Or(s.t.Snapshot.checkTable(tbl), err)
 }
 
 // Point returns the point at which the current statement reads a table.
 func (s statement) Point(storage schema.TableID) read.Point {
 	t := s.t
 	rev := t.db.neededRev()
-	if t.isolation != ReadCommitted && t.tables[storage] != nil && t.view != nil {
+	if t.isolation != ReadCommitted && t.tables[storage] != nil && t.Snapshot.view != nil {
 		// The transaction may have written to a shard that another node created after its only
 		// timestamp. A site that does not know that shard yet would leave those rows out.
-		rev = max(rev, t.view.Rev())
+		rev = max(rev, t.Snapshot.view.Rev())
 	}
 	placement := int64(0)
-	if t.view != nil {
-		placement = t.view.PlacementRev()
+	if t.Snapshot.view != nil {
+		placement = t.Snapshot.view.PlacementRev()
 	}
 	return read.Point{
-		Txn: t.id, At: t.readTS, Present: t.present, Rev: max(rev, placement), Placement: placement, Storage: storage,
-		Locked: t.guarded || t.locks.Has(storage, tablelock.RowShare) || t.locks.Has(storage, tablelock.AccessShare), Past: t.past, Vouched: s.vouched(),
-		HoldsTables: t.scope != nil,
+		Txn: t.id, At: t.Snapshot.readTS, Present: t.Snapshot.present, Rev: max(rev, placement), Placement: placement, Storage: storage,
+		Locked: t.guarded || t.locks.Has(storage, tablelock.RowShare) || t.locks.Has(storage, tablelock.AccessShare), Past: t.Snapshot.past, Vouched: s.vouched(),
+		HoldsTables: t.Snapshot.scope != nil,
 	}
 }
 
@@ -125,14 +125,14 @@ func (s statement) newProber(storage schema.TableID) remotescan.Prober {
 	if s.asksLeaders() {
 		return s.t.db.sites.NewProber(s.Point(storage))
 	}
-	return s.t.db.sites.NewLocalProber(s.t.readTS, s.t.readTS)
+	return s.t.db.sites.NewLocalProber(s.t.Snapshot.readTS, s.t.Snapshot.readTS)
 }
 
 // newKeyProber returns a prober for checks of uniqueness, which have to see every commit so far.
 func (w *table) newKeyProber(ctx context.Context) (p remotescan.Prober, err error) {
 	t := w.t
 	if !t.statement().asksLeaders() {
-		return t.db.sites.NewLocalProber(mvcc.MaxTimestamp, t.readTS), nil
+		return t.db.sites.NewLocalProber(mvcc.MaxTimestamp, t.Snapshot.readTS), nil
 	}
 	point := t.statement().Point(w.tbl.Storage())
 	if point.At = mvcc.MaxTimestamp; t.isolation != ReadCommitted {

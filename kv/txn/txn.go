@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -14,14 +13,11 @@ import (
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/txn/cleanup"
-	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 	"github.com/dejaq/fasti/kv/txn/internal/readset"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
-	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -39,8 +35,14 @@ const (
 )
 
 // Txn is one transaction. It belongs to one goroutine, but for the Readers of its
-// scans.
+// scans. Its own methods are the steps of its life, and what the executor's operators call. Its parts have the rest.
 type Txn struct {
+	// The parts point back to the Txn, which therefore must not be copied.
+	Snapshot  Snapshot
+	RowLocks  RowLocks
+	Committer Committer
+	Loans     Loans
+
 	Locking
 	Bypass Bypass
 	// Swept lists the tables from which the running statement deletes rows for their age.
@@ -53,11 +55,9 @@ type Txn struct {
 	db *DB
 	id replica.TxnID
 	// isolation is ReadCommitted or RepeatableRead. A serializable transaction has the latter, and
-	// also reads, which is nil otherwise. readsSince is its snapshot, even during Newest.
-	isolation  Isolation
-	reads      *readset.Set
-	readsSince schema.Timestamp
-	done       bool
+	// also Snapshot.reads.
+	isolation Isolation
+	done      bool
 	// guarded: who runs the transaction holds the lock of the table that it writes, or
 	// nobody else knows the table.
 	guarded bool
@@ -74,70 +74,24 @@ type Txn struct {
 	// doomed is like broken, but no savepoint helps.
 	doomed error
 
-	// readTS is what the statement reads at, 0 before the first; view is new enough
-	// for it; barriers are the groups that have all of it.
-	readTS schema.Timestamp
-	view   *cluster.View
-	// firstView is the view of the snapshot that a RepeatableRead transaction keeps, once view has moved on.
-	firstView *cluster.View
-	// moment and changes are when the statement began, for Leaders.Emptied and tablelock.Manager.Changed.
-	moment   uint64
-	changes  uint64
-	barriers localscan.Barriers
-	// present is readTS or, when that is in the past, a timestamp taken since: groups refuse to
-	// wait for one below their horizon.
-	present schema.Timestamp
-	// vouched has the leaders that the statement's barriers need not confirm, or is nil. It counts only
-	// while view has the PlacementRev vouchedFor.
-	vouched    *replica.Vouched
-	vouchedFor int64
 	// provisional is set if the statement has begun without a timestamp of its own.
 	provisional *provisional
 	// guest is set if the transaction belongs to a job of another node.
 	guest *Guest
-	// past is set by ReadAt.
-	past bool
-	// pastChecked maps a storage ID to the TableShardsRev at which checkPastOfAllGroups has passed.
-	pastChecked *sync.Map
 	// stamped is when the newest timestamp, lastStamp, was taken; spareIDs more follow it, which
 	// serve as row ids. Both spare calls to the oracle, and are used in a cluster only.
 	stamped   time.Time
 	lastStamp schema.Timestamp
 	spareIDs  int
-	// settleLater tries once more to end a commit of unknown outcome, and reports whether it is over.
-	settleLater func(context.Context) bool
 	// registered means that leaders are told that the transaction is open when they ask.
 	registered bool
-	// hold is the timestamp from which on the transaction may need versions: of readers.
-	hold schema.Timestamp
-	// scope limits hold to some tables, or is nil.
-	scope *holdScope
-	// exported means that DB.exports has snapshots of the transaction. endLease gives up a snapshot
-	// that it has imported from another node.
-	exported bool
-	endLease context.CancelFunc
-	// coordinators lists the nodes that RunningXIDs has to ask for the current snapshot.
-	coordinators *live.View
-	// xid is what Carry was given. committedAt is the commit timestamp, or an upper bound of it if
-	// the outcome is unknown.
-	xid         *XID
-	committedAt schema.Timestamp
 
-	// locked has the groups with locks of the transaction. level is the number of its savepoints, which
-	// table locks and advisory locks remember. Row locks remember lockLevel, which statements raise too.
-	// inserted counts the keys that are locked for inserts.
-	locked           []lockedGroup
-	level, lockLevel uint32
-	inserted         int
-	statementLocks   statementLocks
-	// byKey is the state of a statement that locks its only row as it reads it.
-	byKey keyLocker
-	// references has the locators of the rows that the commit must check; see ReferAtCommit.
-	references [][]byte
+	// level is the number of the transaction's savepoints, which table locks and advisory locks remember.
+	level uint32
 	// advisory has the advisory locks that end with the transaction; nil for none.
 	advisory *Advisory
-	// outdated: the statement has to begin again; unlocked: something written has no lock.
-	outdated, unlocked bool
+	// outdated: the statement has to begin again.
+	outdated bool
 
 	// indexes are those that the transaction has built, or whose table it may have changed: some may be
 	// in no descriptor when it is over.
@@ -154,34 +108,29 @@ type Txn struct {
 func (db *DB) Begin(i Isolation) *Txn { return db.beginAs(db.ids.Next(), i) }
 
 func (db *DB) beginAs(id replica.TxnID, i Isolation) *Txn {
-	t := &Txn{db: db, id: id}
+	t := db.newTxn(id)
 	t.locks.Txn, t.buffered = t.id, db.buffers.NewSet(t.id)
 	t.SetIsolation(i)
 	return t
 }
 
+// newTxn returns a Txn that has only its ID, and whose parts point back to it.
+func (db *DB) newTxn(id replica.TxnID) *Txn {
+	t := &Txn{db: db, id: id}
+	t.Snapshot.txn, t.RowLocks.txn, t.Committer.txn, t.Loans.txn = t, t, t, t
+	return t
+}
+
 // SetIsolation changes the level of a transaction that has not read or written rows yet.
 func (t *Txn) SetIsolation(i Isolation) {
-	t.isolation, t.reads, t.readsSince = i, nil, t.readTS
+	t.isolation, t.Snapshot.reads, t.Snapshot.readsSince = i, nil, t.Snapshot.readTS
 	if i == Serializable {
-		t.isolation, t.reads = RepeatableRead, readset.New()
+		t.isolation, t.Snapshot.reads = RepeatableRead, readset.New()
 	}
 }
 
 // ID returns the transaction's id.
 func (t *Txn) ID() replica.TxnID { return t.id }
-
-// ReadTS returns the timestamp of the current statement, 0 before the first.
-func (t *Txn) ReadTS() schema.Timestamp { return t.readTS }
-
-// Snapshot returns the timestamp that all statements of the transaction read at, 0 when
-// each has its own or none has begun.
-func (t *Txn) Snapshot() schema.Timestamp {
-	if t.isolation == ReadCommitted {
-		return 0
-	}
-	return t.readTS
-}
 
 // Statement begins a statement: scans see what was committed before it (or before
 // the first one, under RepeatableRead) and what earlier statements of the
@@ -200,14 +149,14 @@ func (t *Txn) Statement(ctx context.Context) error {
 		l.Seen = l.End()
 	}
 	t.nesting.beginStatement()
-	t.byKey = keyLocker{}
-	t.beginStatementLocks()
+	t.RowLocks.byKey = keyLocker{}
+	t.RowLocks.beginStatement()
 	for _, w := range t.tables {
 		clear(w.arbiters)
 	}
-	t.changes = t.db.tables.Changed.Now()
+	t.Snapshot.changes = t.db.tables.Changed.Now()
 	moment := t.db.Leaders.Emptied.Now()
-	if t.isolation == RepeatableRead && t.readTS != 0 {
+	if t.isolation == RepeatableRead && t.Snapshot.readTS != 0 {
 		// The snapshot may lie between another node's change of the catalog and the commit of its rows.
 		// Only a finished decision tells that those rows are too new; without it they seem to be missing.
 		if t.db.shared() {
@@ -217,7 +166,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		}
 		view, err := t.db.awaitViews(ctx, 0) // for the shards that the transaction made
 		if err == nil {
-			t.firstView, t.view, t.moment = cmp.Or(t.firstView, t.view), view, moment
+			t.Snapshot.firstView, t.Snapshot.view, t.Snapshot.moment = cmp.Or(t.Snapshot.firstView, t.Snapshot.view), view, moment
 		}
 		return err
 	}
@@ -225,104 +174,13 @@ func (t *Txn) Statement(ctx context.Context) error {
 	if t.isolation != ReadCommitted {
 		reliance = nil // no restart could replace this snapshot
 	}
-	ts, view, err := t.takeSnapshot(ctx, reliance)
+	ts, view, err := t.Snapshot.take(ctx, reliance)
 	if err != nil {
 		return err
 	}
-	t.readTS, t.present, t.view, t.moment = ts, ts, view, moment
-	t.readsSince = cmp.Or(t.readsSince, ts)
-	clear(t.barriers)
-	return nil
-}
-
-// takeSnapshot returns a timestamp to read at, and a view of the cluster that is new enough for it.
-// reliance may be nil.
-func (t *Txn) takeSnapshot(ctx context.Context, reliance *Reliance) (schema.Timestamp, *cluster.View, error) {
-	db, spare := t.db, 0
-	db.publishing.RLock()
-	defer db.publishing.RUnlock()
-	if db.shared() {
-		// The caller may have planned over a change of the catalog whose rows have no timestamp yet.
-		if err := t.awaitDecisions(ctx); err != nil {
-			return 0, nil, err
-		}
-		spare = statementIDs
-	}
-	db.readers.enter(t)
-	coordinators := db.peers.coordinators.Load()
-	placement := db.opts.Cluster.View().PlacementRev()
-	s, err := reliance.stamp(ctx, db, 1+spare)
-	if err != nil {
-		return 0, nil, err
-	}
-	ts, rev, view := s.first, s.rev, s.view
-	t.vouched, t.vouchedFor = s.vouched, placement
-	db.readers.read(t, ts)
-	if spare > 0 {
-		t.stamped, t.lastStamp, t.spareIDs = time.Now(), ts, spare
-		t.coordinators = db.noteCoordinators(coordinators, rev)
-		// Waiting for the views may have released table locks. The catalog has their changes, and
-		// the caller compares its plan with the catalog after this.
-		t.changes = db.tables.Changed.Now()
-	}
-	return ts, view, nil
-}
-
-// Newest lets the statements that f runs see what is committed by now, also under RepeatableRead: for
-// checks that must not miss what others have done. The transaction has written before.
-func (t *Txn) Newest(f func() error) error {
-	if t.isolation == ReadCommitted {
-		return f()
-	}
-	readTS, present := t.readTS, t.present
-	t.isolation = ReadCommitted
-	defer func() {
-		t.isolation, t.readTS, t.present = RepeatableRead, readTS, present
-		clear(t.barriers)
-	}()
-	return f()
-}
-
-// ReadAt makes all statements of the transaction read at a timestamp that is over: at or
-// below one that the oracle has given. It comes before the first statement, and the
-// transaction must not write. Scans of tables of which it may miss something return a *read.PastError.
-func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
-	if err := t.usable(); err != nil {
-		return err
-	}
-	// The histories that reach back to at now do so until t ends. Other tables keep nothing for it.
-	now, view, err := t.takeSnapshot(ctx, nil)
-	if err != nil {
-		return err
-	}
-	t.isolation, t.readTS, t.present, t.past = RepeatableRead, at, now, at != now
-	t.pastChecked = new(sync.Map)
-	t.view, t.moment = view, t.db.Leaders.Emptied.Now()
-	return nil
-}
-
-// checkTable returns an error if the statement cannot read a table, as far as this node knows.
-func (t *Txn) checkTable(tbl *schema.Table) error {
-	id := tbl.Storage()
-	if t.isBarred(id) {
-		return errUndecided
-	}
-	err := t.db.local.CheckTable(tbl, t.readTS, t.past)
-	if err == nil && t.db.Leaders.Emptied.Since(id, t.moment) {
-		return ErrTableGone
-	}
-	return err
-}
-
-// remembered is site.Verify on a single node, where all groups are led here.
-func (t *Txn) remembered(storage schema.TableID) error {
-	isCollected := func(g *replica.Group) bool { return g.IsCollected(storage, t.present) }
-	if t.present < t.db.opts.Host.Horizon() && (t.scope == nil || slices.ContainsFunc(t.db.opts.Host.Groups(), isCollected)) {
-		return replica.ErrTooOld
-	}
-	if t.past && slices.ContainsFunc(t.db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Forgot(storage) > t.readTS }) {
-		return txnerr.ErrForgotten
-	}
+	t.Snapshot.readTS, t.Snapshot.present, t.Snapshot.view, t.Snapshot.moment = ts, ts, view, moment
+	t.Snapshot.readsSince = cmp.Or(t.Snapshot.readsSince, ts)
+	clear(t.Snapshot.barriers)
 	return nil
 }
 
@@ -429,7 +287,7 @@ func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*ta
 	if t.broken != nil {
 		return nil, t.broken
 	}
-	if t.readTS == 0 {
+	if t.Snapshot.readTS == 0 {
 		if err := t.Statement(ctx); err != nil {
 			return nil, err
 		}
@@ -462,7 +320,7 @@ func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*ta
 			return nil, &UnverifiedError{tbl}
 		}
 		err := t.lockTable(ctx, tbl.Storage(), m, t.level, t.lockWait(true))
-		if err == nil && t.db.tables.Changed.Since(tbl.Storage(), t.changes) {
+		if err == nil && t.db.tables.Changed.Since(tbl.Storage(), t.Snapshot.changes) {
 			err = ErrTableGone
 		}
 		if err != nil {
@@ -551,7 +409,7 @@ func (t *Txn) ChangeTableIn(ctx context.Context, storage schema.TableID, m table
 			err = context.Cause(ctx)
 		}
 	}
-	if err != nil || t.isolation == ReadCommitted || t.readTS == 0 {
+	if err != nil || t.isolation == ReadCommitted || t.Snapshot.readTS == 0 {
 		return err
 	}
 	groups := t.db.Leaders.GroupsOf(storage)
@@ -560,7 +418,7 @@ func (t *Txn) ChangeTableIn(ctx context.Context, storage schema.TableID, m table
 	}
 	return remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
 		last, err := groups[i].LastCommit(ctx, storage)
-		if err == nil && last > t.readTS {
+		if err == nil && last > t.Snapshot.readTS {
 			return ErrConflict
 		}
 		return txnerr.FromGroup(err)
@@ -615,7 +473,7 @@ func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock
 	if t.isBarred(storage) {
 		return errUndecided
 	}
-	if err := t.lockBorrowed(ctx, storage, m, level, wait); err != nil {
+	if err := t.Loans.lockBorrowed(ctx, storage, m, level, wait); err != nil {
 		return err
 	}
 	err := t.db.lockEverywhere(ctx, t.holder(), storage, m, level, wait)
@@ -652,13 +510,13 @@ type Mark struct {
 // Savepoint returns the present point of the transaction.
 func (t *Txn) Savepoint() Mark {
 	t.level++
-	t.lockLevel++
+	t.RowLocks.level++
 	return t.mark()
 }
 
 // mark returns the present point, at the present levels.
 func (t *Txn) mark() Mark {
-	m := Mark{ends: make([]writebuf.Position, len(t.buffered.Buffers)), level: t.level, lockLevel: t.lockLevel, changes: len(t.nesting.log)}
+	m := Mark{ends: make([]writebuf.Position, len(t.buffered.Buffers)), level: t.level, lockLevel: t.RowLocks.level, changes: len(t.nesting.log)}
 	for i, l := range t.buffered.Buffers {
 		_ = t.fail(l.Spill())
 		m.ends[i] = l.End()
@@ -673,7 +531,7 @@ func (t *Txn) RollbackTo(m Mark) error {
 	if t.done {
 		return ErrDone
 	}
-	t.broken, t.outdated, t.byKey = nil, false, keyLocker{}
+	t.broken, t.outdated, t.RowLocks.byKey = nil, false, keyLocker{}
 	for i, l := range t.buffered.Buffers {
 		var at writebuf.Position
 		if i < len(m.ends) {
@@ -686,7 +544,7 @@ func (t *Txn) RollbackTo(m Mark) error {
 	t.nesting.cut(m.changes)
 	clear(t.added)
 	t.unlock(m.level, m.lockLevel)
-	t.statementLocks.isRestarting, t.statementLocks.mustRetreat = false, false
+	t.RowLocks.statement.isRestarting, t.RowLocks.statement.mustRetreat = false, false
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Level >= m.level })
 	for id, w := range t.tables {
 		if w.keys != nil && !w.keys.rollBack(m.level) {
@@ -714,7 +572,7 @@ func (t *Txn) recount() {
 // Rollback drops the writes. It does nothing when the transaction is over. An error says that the
 // groups could not be told at once; nothing of the transaction becomes visible all the same.
 func (t *Txn) Rollback(ctx context.Context) error {
-	if t.done || t.isBorrowed() { // the end of its job gives a borrowed one back
+	if t.done || t.Loans.isBorrowed() { // the end of its job gives a borrowed one back
 		return nil
 	}
 	return t.abandon(ctx)
@@ -732,10 +590,10 @@ func (t *Txn) end() {
 	if !t.done { // after endUnknown this is another goroutine, and the session may still read the field
 		t.done = true
 	}
-	for x := t.xid; x != nil; x = x.next {
-		x.end(t.committedAt)
+	for x := t.Committer.xid; x != nil; x = x.next {
+		x.end(t.Committer.committedAt)
 	}
-	t.endSharing()
+	t.Snapshot.endSharing()
 	t.db.readers.leave(t)
 	t.buffered.Close()
 	t.unlock(0, 0)
@@ -747,7 +605,7 @@ func (t *Txn) end() {
 	for _, w := range t.tables {
 		w.release()
 	}
-	t.tables, t.view, t.locked, t.indexes = nil, nil, nil, nil
+	t.tables, t.Snapshot.view, t.RowLocks.groups, t.indexes = nil, nil, nil, nil
 }
 
 // HasWritten reports whether the transaction may have written a storage.

@@ -443,7 +443,7 @@ func TestLearn(t *testing.T) {
 	e := newEnv(t, nil)
 	tx := e.begin(ReadCommitted)
 	learn := func(answers ...error) error {
-		_, err := tx.learn(e.db.leader(1), tx.Snapshot(), func(context.Context) (replica.Outcome, error) {
+		_, err := tx.Committer.learn(e.db.leader(1), tx.Snapshot.FixedTS(), func(context.Context) (replica.Outcome, error) {
 			answer := answers[0]
 			answers = answers[1:]
 			return replica.Outcome{}, answer
@@ -460,11 +460,11 @@ func TestLearn(t *testing.T) {
 // A group whose leader is gone before it has promised to commit is not available: nothing has
 // been committed, and nothing will be.
 func TestPromiseLost(t *testing.T) {
-	tx := &Txn{}
-	require.ErrorIs(t, tx.commitError(replica.ErrUnknown), ErrNoGroup)
-	require.NotErrorIs(t, tx.commitError(replica.ErrUnknown), ErrUnknown)
+	tx := new(DB).newTxn(replica.TxnID{})
+	require.ErrorIs(t, tx.Committer.commitError(replica.ErrUnknown), ErrNoGroup)
+	require.NotErrorIs(t, tx.Committer.commitError(replica.ErrUnknown), ErrUnknown)
 	canceled := fmt.Errorf("%w: %w", replica.ErrUnknown, context.Canceled)
-	require.Equal(t, canceled, tx.commitError(canceled), "it was the client who did not wait")
+	require.Equal(t, canceled, tx.Committer.commitError(canceled), "it was the client who did not wait")
 }
 
 // A scan that does not ask for the rows without a time does not read them, though

@@ -46,8 +46,8 @@ func (c upkeepCoordinator) BeginCensus(ctx context.Context, t *schema.Table) (*c
 		end()
 		return nil, nil, err
 	}
-	horizon := min(c.db.horizon(), tx.readTS)
-	census := &cleanup.Census{At: tx.readTS, Horizon: horizon, Settled: layout.HistoryStart(t, horizon), View: tx.view}
+	horizon := min(c.db.horizon(), tx.Snapshot.readTS)
+	census := &cleanup.Census{At: tx.Snapshot.readTS, Horizon: horizon, Settled: layout.HistoryStart(t, horizon), View: tx.Snapshot.view}
 	if c.db.isTracked(t.Storage()) {
 		census.Settled = min(census.Settled, layout.TrackedStart(horizon))
 	}

@@ -21,8 +21,9 @@ var ErrReadChanged = readset.ErrChanged
 const shareWait = 3 * time.Second
 
 // newValidator returns nil if the transaction has recorded no reads.
-func (t *Txn) newValidator() *readset.Validator {
-	return t.db.validation.NewValidator(t.reads, t.id, t.readsSince)
+func (cm *Committer) newValidator() *readset.Validator {
+	t := cm.txn
+	return t.db.validation.NewValidator(t.Snapshot.reads, t.id, t.Snapshot.readsSince)
 }
 
 // readsOnlyWrittenRows reports whether the commit's own checks cover all reads.
@@ -37,8 +38,9 @@ func readsOnlyWrittenRows(v *readset.Validator, parts []participant) bool {
 // protectReads validates the reads of a transaction with DDL. Its commit point comes before its
 // timestamp, so no anchor can validate it. Instead it locks the tables that it has read against
 // writers, and then the reads stay valid until it ends.
-func (t *Txn) protectReads(ctx context.Context) error {
-	v := t.newValidator()
+func (cm *Committer) protectReads(ctx context.Context) error {
+	t := cm.txn
+	v := cm.newValidator()
 	if v == nil || t.done {
 		return nil
 	}
@@ -58,18 +60,18 @@ func (t *Txn) protectReads(ctx context.Context) error {
 
 // ValidateForDrop precedes the commit of a transaction that drops slices afterwards. Commit alone would take one
 // that has written no row for a reader.
-func (t *Txn) ValidateForDrop(ctx context.Context) error { return t.protectReads(ctx) }
+func (cm *Committer) ValidateForDrop(ctx context.Context) error { return cm.protectReads(ctx) }
 
 // explainDuplicate handles the error of a write in a serializable transaction. Keys are checked
 // against the newest rows, so a key that the transaction has found free may turn out to be taken.
 // The client then has to get a serialization failure, which it retries, as in PostgreSQL.
-func (t *Txn) explainDuplicate(ctx context.Context, err error) error {
+func (cm *Committer) explainDuplicate(ctx context.Context, err error) error {
 	duplicate, ok := errors.AsType[*DuplicateKeyError](err)
-	if t.reads == nil || !ok {
+	if cm.txn.Snapshot.reads == nil || !ok {
 		return err
 	}
 	tbl := duplicate.Table
-	if v := t.newValidator(); v != nil {
+	if v := cm.newValidator(); v != nil {
 		v.Restrict(tbl.Storage())
 		if errors.Is(v.ValidateNow(ctx), ErrReadChanged) {
 			return ErrReadChanged
@@ -80,6 +82,6 @@ func (t *Txn) explainDuplicate(ctx context.Context, err error) error {
 	if duplicate.Index != nil {
 		spec.Key, spec.Index, spec.Ranges = nil, duplicate.Index.ID, []read.IndexRange{{Equal: duplicate.Key}}
 	}
-	t.noteScan(&spec)
+	cm.txn.Snapshot.noteScan(&spec)
 	return err
 }

@@ -39,7 +39,7 @@ const (
 	runningTimeout = 2 * live.LeaseTTL
 )
 
-// XID is an assigned transaction ID. Its owner passes it to Txn.Carry, or calls Release.
+// XID is an assigned transaction ID. Its owner passes it to Committer.Carry, or calls Release.
 type XID struct {
 	db *DB
 	// assigned is closed when the oracle has answered. id stays 0 if it has failed. A placeholder has no channel.
@@ -101,12 +101,12 @@ func (x *XID) ID() uint64 { return uint64(x.id) }
 func (x *XID) Release() { x.end(0) }
 
 // Carry makes the transaction end an XID when it ends itself.
-func (t *Txn) Carry(x *XID) {
-	if t.done {
+func (cm *Committer) Carry(x *XID) {
+	if cm.txn.done {
 		x.Release()
 		return
 	}
-	x.next, t.xid = t.xid, x
+	x.next, cm.xid = cm.xid, x
 }
 
 // end notes that the transaction has committed its rows at a timestamp, or none if that is 0.
@@ -178,12 +178,12 @@ type StatementSnapshot struct {
 	coordinators *live.View
 }
 
-// StatementSnapshot returns the current statement's snapshot, or the zero value before the first.
-func (t *Txn) StatementSnapshot() StatementSnapshot {
-	if t.present == 0 {
+// OfStatement returns the current statement's snapshot, or the zero value before the first.
+func (sn *Snapshot) OfStatement() StatementSnapshot {
+	if sn.present == 0 {
 		return StatementSnapshot{}
 	}
-	return StatementSnapshot{t.db, t.present, t.coordinators}
+	return StatementSnapshot{sn.txn.db, sn.present, sn.coordinators}
 }
 
 // RunningXIDs describes the snapshot in terms of XIDs. The statement sees the

@@ -43,7 +43,7 @@ func (d *Direct) control(ctx context.Context, text string, st ast.Stmt) error {
 // Snapshot returns the open transaction, which must be REPEATABLE READ, with its snapshot taken. The caller
 // may ask it what has changed, and passes its errors to Translate.
 func (d *Direct) Snapshot(ctx context.Context) (*txn.Txn, error) {
-	if t := d.s.runner.Tx.CurrentTxn(); t != nil && t.ReadTS() != 0 {
+	if t := d.s.runner.Tx.CurrentTxn(); t != nil && t.Snapshot.ReadTS() != 0 {
 		return t, nil
 	}
 	t, err := d.s.runner.Tx.TxnAtSnapshot(ctx)

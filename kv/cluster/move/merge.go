@@ -121,7 +121,7 @@ func (x *merge) switchOver(ctx context.Context, tx *txn.Txn) error {
 		return cluster.ErrSourcesChanged
 	}
 	if err := eachGroup(m.Targets, func(group schema.GroupID, _ []schema.ShardID) error {
-		install := &step{id: m.ID, at: tx.ReadTS(), page: x.pages[group], data: replica.MergeSummary(x.copies[group])}
+		install := &step{id: m.ID, at: tx.Snapshot.ReadTS(), page: x.pages[group], data: replica.MergeSummary(x.copies[group])}
 		return x.call(ctx, group, methodInstall, install, nil)
 	}); err != nil {
 		return err

@@ -46,8 +46,8 @@ func (t *transfer) proveBesideWriters(ctx context.Context) error {
 	if err := tx.Statement(ctx); err != nil {
 		return err
 	}
-	tx.HoldOnly(t.record.Storage())
-	return t.proveCopy(ctx, tx.ReadTS())
+	tx.Snapshot.HoldOnly(t.record.Storage())
+	return t.proveCopy(ctx, tx.Snapshot.ReadTS())
 }
 
 // proveCopy lets both groups count the rows at a timestamp, which the caller keeps from being collected.

@@ -196,11 +196,11 @@ func (t *transfer) switchOver(ctx context.Context, tx *txn.Txn) error {
 		return errTableGone
 	}
 	if !t.isProven {
-		if err := t.proveCopy(ctx, tx.ReadTS()); err != nil {
+		if err := t.proveCopy(ctx, tx.Snapshot.ReadTS()); err != nil {
 			return err
 		}
 	}
-	if err := t.call(ctx, m.To, methodInstall, &step{id: m.ID, at: tx.ReadTS(), page: t.sent, data: summary}, nil); err != nil {
+	if err := t.call(ctx, m.To, methodInstall, &step{id: m.ID, at: tx.Snapshot.ReadTS(), page: t.sent, data: summary}, nil); err != nil {
 		return err
 	}
 	t.opts.AtStage(Installed)

@@ -84,7 +84,7 @@ func (l *ledger) newFollower(slot string) *follower {
 		h, err := c.feeds.Create(c.ctx, feed.Slot{Name: slot, Holder: holderOf(c)}, func(ctx context.Context) (schema.Timestamp, error) {
 			x := c.db.Begin(txn.RepeatableRead)
 			err := x.Statement(ctx)
-			if f.position = x.ReadTS(); err == nil {
+			if f.position = x.Snapshot.ReadTS(); err == nil {
 				f.rows, _, err = scan(ctx, x, kvread.Spec{Table: l.table, Columns: []int{0, 1}, Lo: math.MinInt64, Hi: math.MaxInt64}, 0)
 			}
 			return f.position, errors.Join(err, x.Rollback(ctx))

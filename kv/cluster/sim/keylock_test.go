@@ -34,7 +34,7 @@ func (r *runner) beginByKey(k byte) error {
 		Table: r.table, Strength: replica.NoKeyUpdate, IsWritten: true,
 		IsPlanCurrent: func() bool { return b.roles.catalog.View().DefinitionsRev() == definitions },
 	}
-	defer r.x.LockAsRead(lock)
+	defer r.x.RowLocks.LockAsRead(lock)
 	return r.x.Statement(r.ctx)
 }
 
@@ -102,7 +102,7 @@ func (c troupe) missingRow() {
 				err = r.execute(row, readOne)
 			}
 			if err == nil {
-				_, err = r.x.TryLockKey(r.ctx, r.table, []vector.Datum{vector.IntDatum(int64(row))})
+				_, err = r.x.RowLocks.TryLockKey(r.ctx, r.table, []vector.Datum{vector.IntDatum(int64(row))})
 			}
 			rival = c.transactAt(c.heir, txn.ReadCommitted, true, writeRow(row))
 			return r.rollBack(err)
@@ -123,7 +123,7 @@ func (c troupe) lockedInEarlierTerm() {
 	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
 		forUpdate := &txn.KeyLock{Table: r.table, Strength: replica.Update, IsPlanCurrent: func() bool { return true }}
 		require.NoError(c.t, r.x.Statement(r.ctx))
-		r.x.LockAsRead(forUpdate)
+		r.x.RowLocks.LockAsRead(forUpdate)
 		require.NoError(c.t, r.execute(1, lock))
 		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
 		c.writeByKey(c.heir)
@@ -136,7 +136,7 @@ func (c troupe) keyLockedInEarlierTerm() {
 	isLocked := false
 	f := c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (_ fate, err error) {
 		if err = r.x.Statement(r.ctx); err == nil {
-			isLocked, err = r.x.TryLockKey(r.ctx, r.table, []vector.Datum{vector.IntDatum(1)})
+			isLocked, err = r.x.RowLocks.TryLockKey(r.ctx, r.table, []vector.Datum{vector.IntDatum(1)})
 		}
 		if err != nil {
 			return r.rollBack(err)

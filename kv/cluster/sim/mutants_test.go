@@ -271,7 +271,7 @@ var protocolMutants = []mutant{
 		{"kv/replication/replica/sweep.go", "if _, ok := l.resolved[txn]; ok && len(d.resolved)", "if len(d.resolved)"},
 	}},
 	{"a scan does not ask whether another leader has collected what it has to see", [2]string{"kv/txn", "TestCollectedByTheNext"}, []edit{
-		{"kv/txn/txn.go", "if t.present < t.db.opts.Host.Horizon() ", "if t.db.closed.Load() "},
+		{"kv/txn/snapshot.go", "if sn.present < t.db.opts.Host.Horizon() ", "if t.db.closed.Load() "},
 	}},
 	{"rows are put into parts that somebody has changed since they were read", [2]string{"kv/replication/replica", "TestRewrite"}, []edit{
 		{"kv/replication/replica/repack.go", "!ok || s.lastTS != last {", "!ok || s.lastTS != last && false {"},
@@ -422,7 +422,7 @@ var protocolMutants = []mutant{
 		{"server/node/jobs.go", "n.clock.Confirmed()", "n.opts.Testing.Clock(), ctx.Err()"},
 	}},
 	{"an overdue decision lets its tables be read", [2]string{"kv/cluster/sim", "TestOverdueDecision"}, []edit{
-		{"kv/txn/txn.go", "if t.isBarred(id) {", "if t.isBarred(0) {"},
+		{"kv/txn/snapshot.go", "if t.isBarred(id) {", "if t.isBarred(0) {"},
 	}},
 	{"an overdue decision forgets the tables that were only locked", [2]string{"kv/cluster/sim", "TestOverdueDecision"}, []edit{
 		{"kv/txn/publish.go", "Storages(tablelock.RowShare)", "Storages(tablelock.AccessExclusive)"},
@@ -783,7 +783,7 @@ var protocolMutants = []mutant{
 		{"kv/replication/replica/references.go", "isSafe[string(foreign[i])] = safe", "isSafe[string(foreign[i])] = safe || true"},
 	}},
 	{"a reference of a two-phase commit is not checked", referenceScenarios, []edit{
-		{"kv/txn/commit.go", "request.Validate = t.referenceCheck()", "_ = t.referenceCheck()"},
+		{"kv/txn/commit.go", "request.Validate = cm.referenceCheck()", "_ = cm.referenceCheck()"},
 	}},
 	{"a reference is checked by a deposed leader", referenceScenarios, []edit{
 		{"kv/replication/replica/references.go", "err = l.confirm(ctx)", "_ = l"},

@@ -73,7 +73,7 @@ func (j *job) run(ctx context.Context, b *boot, x *txn.Txn, isForwarded bool) ([
 			last = max(last, s.LastTS)
 		}
 	}
-	at := x.ReadTS()
+	at := x.Snapshot.ReadTS()
 	if isForwarded && j.action != write && last != 0 {
 		at = min(at, last)
 	}

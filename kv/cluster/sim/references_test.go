@@ -42,7 +42,7 @@ func (c cast) refer(referenced byte, written ...byte) fate {
 		for _, row := range written {
 			require.NoError(c.t, r.statement(row, write))
 		}
-		isLeft, err := r.x.ReferAtCommit(r.ctx, r.table, []vector.Datum{vector.IntDatum(int64(referenced))})
+		isLeft, err := r.x.Committer.ReferAtCommit(r.ctx, r.table, []vector.Datum{vector.IntDatum(int64(referenced))})
 		require.NoError(c.t, err)
 		require.True(c.t, isLeft)
 		return end(r.x.Commit(r.ctx))

@@ -310,7 +310,7 @@ func end(err error) (fate, error) {
 
 // statement runs an action, and restarts it a few times if it meets a concurrent change.
 func (r *runner) statement(k byte, a action) error {
-	if r.lends && r.x.Early && r.x.MayLend() && r.db.MayForward() {
+	if r.lends && r.x.Early && r.x.Loans.MayLend() && r.db.MayForward() {
 		if err := r.lend(k, a, func(*runner) {}); !errors.Is(err, txn.ErrNotForwarded) {
 			return err
 		}
@@ -343,21 +343,21 @@ func (r *runner) execute(k byte, a action) error {
 		return err
 	}
 	if t.at == 0 {
-		t.at = x.ReadTS()
+		t.at = x.Snapshot.ReadTS()
 	}
 	if a == readAll {
 		for i := range byte(rows) {
-			t.reads[key{row: i}] = read{x.ReadTS(), found[i]}
+			t.reads[key{row: i}] = read{x.Snapshot.ReadTS(), found[i]}
 		}
 		return nil
 	}
-	t.reads[key{row: k}] = read{x.ReadTS(), found[k]}
+	t.reads[key{row: k}] = read{x.Snapshot.ReadTS(), found[k]}
 	switch {
 	case a == readOne, a == lock && locators.Len == 0:
 		return nil
 	case a == lock:
 		if _, err = x.Lock(ctx, tbl, locators, vector.Rows{N: 1}, rowlock.Share, replica.WaitForLock, nil); err == nil && !x.Outdated() {
-			t.locks[key{row: k}] = x.ReadTS()
+			t.locks[key{row: k}] = x.Snapshot.ReadTS()
 		}
 		return err
 	}
@@ -403,7 +403,7 @@ func scan(ctx context.Context, x *txn.Txn, spec kvread.Spec, k byte) (found map[
 		}
 		for i := range m.Rows() {
 			if _, twice := found[byte(c[0].Int(i))]; twice {
-				panic(fmt.Sprintf("row %d is there twice at %d (S2)", c[0].Int(i), x.ReadTS()))
+				panic(fmt.Sprintf("row %d is there twice at %d (S2)", c[0].Int(i), x.Snapshot.ReadTS()))
 			}
 			found[byte(c[0].Int(i))] = string(c[1].Bytes(i))
 			if len(spec.Columns) > 2 && byte(c[0].Int(i)) == k {

@@ -9,7 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// PastError says that a transaction that reads the past (Txn.ReadAt) goes too far back for a table.
+// PastError says that a transaction that reads the past (Snapshot.ReadAt) goes too far back for a table.
 type PastError struct {
 	Table *schema.Table
 	// Newer: the table did not have its present name and columns then. Else rows have been

@@ -13,7 +13,7 @@ func HistoryStart(t *schema.Table, from schema.Timestamp) schema.Timestamp {
 	return from - min(from>>schema.LogicalBits, schema.Timestamp(t.History/1000))<<schema.LogicalBits
 }
 
-// TrackedHistory is how long a table keeps its old row versions for Txn.ChangedRows.
+// TrackedHistory is how long a table keeps its old row versions for Snapshot.ChangedRows.
 const TrackedHistory = 2 * time.Minute
 
 // TrackedStart is HistoryStart for TrackedHistory.

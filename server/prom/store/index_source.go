@@ -54,12 +54,12 @@ func (r *Reader) openIndex(ctx context.Context) error {
 	}
 	for _, table := range []*schema.Table{l.series, l.samples} {
 		// Rows expire without a change, and those of partitions or of a former storage are elsewhere.
-		if _, expires := table.TTL(); expires || table.Partitioning != nil || table.Since > t.ReadTS() || !r.conn.MaySelect(table) {
+		if _, expires := table.TTL(); expires || table.Partitioning != nil || table.Since > t.Snapshot.ReadTS() || !r.conn.MaySelect(table) {
 			return nil
 		}
 	}
 	r.hidesSeries, r.hidesSamples = r.conn.IsRestricted(l.series), r.conn.IsRestricted(l.samples)
-	r.index = &seriesindex.Snapshot{Index: r.store.index, Postpone: r.postpone, Source: &indexSource{r.conn, t, l, t.ShardsRev(l.series), t.ShardsRev(l.samples)}}
+	r.index = &seriesindex.Snapshot{Index: r.store.index, Postpone: r.postpone, Source: &indexSource{r.conn, t, l, t.Snapshot.ShardsRev(l.series), t.Snapshot.ShardsRev(l.samples)}}
 	return nil
 }
 
@@ -72,10 +72,10 @@ func (s *indexSource) Tables() seriesindex.Tables {
 
 func (s *indexSource) Shards() int64 { return s.sampleShards }
 
-func (s *indexSource) Timestamp() schema.Timestamp { return s.txn.ReadTS() }
+func (s *indexSource) Timestamp() schema.Timestamp { return s.txn.Snapshot.ReadTS() }
 
 func (s *indexSource) StoredTimes(ctx context.Context, r seriesindex.Range) (ranges []seriesindex.Range, err error) {
-	stored, err := s.txn.StoredRanges(ctx, s.samples, r.First, r.Last+1)
+	stored, err := s.txn.Snapshot.StoredRanges(ctx, s.samples, r.First, r.Last+1)
 	for _, times := range stored {
 		ranges = append(ranges, seriesindex.Range{First: times.Lo, Last: times.Hi - 1})
 	}
@@ -83,7 +83,7 @@ func (s *indexSource) StoredTimes(ctx context.Context, r seriesindex.Range) (ran
 }
 
 func (s *indexSource) ChangedTimes(ctx context.Context, r seriesindex.Range, since schema.Timestamp) (ranges []seriesindex.Range, err error) {
-	changes, err := s.txn.ChangedSince(wire.Brief(ctx), s.samples, r.First, r.Last+1, since)
+	changes, err := s.txn.Snapshot.ChangedSince(wire.Brief(ctx), s.samples, r.First, r.Last+1, since)
 	for _, times := range changes.Ranges {
 		ranges = append(ranges, seriesindex.Range{First: times.Lo, Last: times.Hi - 1})
 	}
@@ -94,7 +94,7 @@ func (s *indexSource) ChangedSeries(ctx context.Context, since schema.Timestamp)
 	ordinal := func(name string) int {
 		return slices.IndexFunc(s.series.Columns, func(c schema.Column) bool { return c.Name == name })
 	}
-	changes, err := s.txn.ChangedRows(ctx, s.series, []int{ordinal("id"), ordinal("labels")}, since)
+	changes, err := s.txn.Snapshot.ChangedRows(ctx, s.series, []int{ordinal("id"), ordinal("labels")}, since)
 	for _, row := range changes.Rows {
 		ids = append(ids, row[0].I)
 	}

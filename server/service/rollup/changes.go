@@ -23,7 +23,7 @@ type changes struct {
 // changedSince returns where the rows of r may differ between a timestamp and the statement, which also
 // sees its transaction's own writes. It follows the changes of joined tables only into the buckets within.
 func (s *snapshot) changedSince(ctx context.Context, r *rollup, since schema.Timestamp, within spans) (c changes, err error) {
-	set, err := s.tx.ChangedSince(ctx, r.source, math.MinInt64, math.MaxInt64, since)
+	set, err := s.tx.Snapshot.ChangedSince(ctx, r.source, math.MinInt64, math.MaxInt64, since)
 	if err != nil {
 		return c, err
 	}
@@ -38,7 +38,7 @@ func (s *snapshot) changedSince(ctx context.Context, r *rollup, since schema.Tim
 		c.stale = c.stale.union().aligned(l.covering)
 		var written []*schema.Table
 		for _, t := range l.joined {
-			set, err := s.tx.ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, since)
+			set, err := s.tx.Snapshot.ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, since)
 			if err != nil {
 				return c, err
 			}
@@ -67,7 +67,7 @@ func (s *snapshot) changedSince(ctx context.Context, r *rollup, since schema.Tim
 
 // advance returns what has become of an earlier state of r at the snapshot, and why.
 func (s *snapshot) advance(ctx context.Context, r *rollup, old state) (state, changes, error) {
-	now := state{at: s.tx.ReadTS(), inputs: r.inputs(), frozen: old.frozen}
+	now := state{at: s.tx.Snapshot.ReadTS(), inputs: r.inputs(), frozen: old.frozen}
 	if len(old.current)+len(old.partial) == 0 || now.inputs == nil || !slices.Equal(now.inputs, old.inputs) {
 		return now, changes{}, nil
 	}

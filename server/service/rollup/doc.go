@@ -16,7 +16,7 @@
 //
 // # Joined tables
 //
-// Txn.ChangedRows returns the old and new values of the rows that differ in the columns that the query
+// Snapshot.ChangedRows returns the old and new values of the rows that differ in the columns that the query
 // reads. A trace (trace.go) follows them to the source, which gives the buckets, and to a grouping
 // column, which gives the stale groups in those buckets. Wherever that fails, more becomes stale.
 //

@@ -70,8 +70,8 @@ func (s *Service) ExpiryTime(ctx context.Context, t *schema.Table, now time.Time
 	}
 	spared := retained
 	err := s.atPresent(ctx, func(present *txn.Txn) error {
-		since := present.ReadTS() - min(present.ReadTS(), schema.Timestamp(pause/1000)<<schema.LogicalBits)
-		changes, err := present.ChangedSince(ctx, t, math.MinInt64, retained, since)
+		since := present.Snapshot.ReadTS() - min(present.Snapshot.ReadTS(), schema.Timestamp(pause/1000)<<schema.LogicalBits)
+		changes, err := present.Snapshot.ChangedSince(ctx, t, math.MinInt64, retained, since)
 		if i := slices.IndexFunc(changes.Ranges, func(c txn.ChangedRange) bool { return c.Newest > since }); i >= 0 {
 			spared = changes.Ranges[i].Lo
 		}
@@ -213,7 +213,7 @@ func (c *change) withGapBefore(ctx context.Context, t *schema.Table, times span)
 			gap = span{s.to + 1, times.from - 1}
 		}
 	}
-	stored, err := c.tx.StoredRanges(ctx, t, math.MinInt64, math.MaxInt64)
+	stored, err := c.tx.Snapshot.StoredRanges(ctx, t, math.MinInt64, math.MaxInt64)
 	if err != nil || gap.empty() {
 		return times, err
 	}

@@ -41,7 +41,7 @@ func (s *snapshot) patchFor(ctx context.Context, r *rollup, window span) (*patch
 	key := patchKey{r.view.ID, window}
 	newest := s.service.patches.get(key)
 	old := newest
-	for old != nil && (old.storedAt != stored.at || old.at > s.tx.ReadTS()) {
+	for old != nil && (old.storedAt != stored.at || old.at > s.tx.Snapshot.ReadTS()) {
 		old = old.first
 	}
 	if old == nil {

@@ -181,7 +181,7 @@ func (f Functions) allowForDrops(ctx context.Context, present *txn.Txn, r *rollu
 		return err
 	}
 	// Usually the snapshot has the final rows already, because they were stored long before the drop.
-	changes, err := present.ChangedSince(ctx, r.rows, math.MinInt64, math.MaxInt64, s.at)
+	changes, err := present.Snapshot.ChangedSince(ctx, r.rows, math.MinInt64, math.MaxInt64, s.at)
 	if err != nil {
 		return err
 	}

@@ -121,7 +121,7 @@ func (s *Service) Resume(ctx context.Context, tx *txn.Txn, view *catalog.View, i
 		return err
 	}
 	past := c.past()
-	c.now = state{at: tx.ReadTS(), inputs: r.inputs(), frozen: stored.frozen}
+	c.now = state{at: tx.Snapshot.ReadTS(), inputs: r.inputs(), frozen: stored.frozen}
 	for _, gap := range gaps {
 		whole := spans{}.union(r.buckets.inside(gap).intersect(past)).minus(stored.frozen)
 		if err := c.executeOver(ctx, plan, whole, eachRow(func(ends []vector.Datum) error {
@@ -165,7 +165,7 @@ func (c *change) gapsOfSource(ctx context.Context) (spans, error) {
 		}
 		table, gaps = below.rows, stored.frozen
 	}
-	ranges, err := c.tx.StoredRanges(ctx, table, math.MinInt64, math.MaxInt64)
+	ranges, err := c.tx.Snapshot.StoredRanges(ctx, table, math.MinInt64, math.MaxInt64)
 	var stored spans
 	for _, r := range ranges {
 		stored = append(stored, timesOf(table, r.Lo, r.Hi))

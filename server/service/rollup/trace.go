@@ -54,7 +54,7 @@ func (s *snapshot) traceJoins(ctx context.Context, l *level, written []*schema.T
 	t := trace{s, joins, l.buckets, map[*joingraph.Relation][][]vector.Datum{}}
 	for _, r := range joins.Joined {
 		if slices.ContainsFunc(written, func(w *schema.Table) bool { return w.ID == r.Table.ID }) {
-			changes, err := s.tx.ChangedRows(ctx, r.Table, r.Columns, since)
+			changes, err := s.tx.Snapshot.ChangedRows(ctx, r.Table, r.Columns, since)
 			if err != nil || changes.IsUnknown {
 				return effect{stale: within}, err
 			}

@@ -210,9 +210,9 @@ func (w Writer) Confirm(ctx context.Context, id schema.ObjectID, claims Claims) 
 	}
 	// A transaction that keeps its first snapshot has not seen the later rows.
 	return w.Service.atPresent(ctx, func(present *txn.Txn) error {
-		changes, err := present.ChangedSince(ctx, c.source, math.MinInt64, math.MaxInt64, w.Txn.ReadTS())
+		changes, err := present.Snapshot.ChangedSince(ctx, c.source, math.MinInt64, math.MaxInt64, w.Txn.Snapshot.ReadTS())
 		for _, x := range changes.Ranges {
-			if x.Newest > w.Txn.ReadTS() && times.overlaps(timesOf(c.source, x.Lo, x.Hi)) {
+			if x.Newest > w.Txn.Snapshot.ReadTS() && times.overlaps(timesOf(c.source, x.Lo, x.Hi)) {
 				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").
 					WithDetail("The source of continuous aggregate \"%s\" has been written in a bucket that the transaction fills.", c.view.Name)
 			}

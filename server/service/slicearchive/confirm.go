@@ -60,7 +60,7 @@ func newestChange(changes txn.ChangeSet, from, before int64) (newest schema.Time
 
 // currentPieces returns the IDs of the pieces whose slices are all among starts, and are still as they were archived.
 func currentPieces(ctx context.Context, tx *txn.Txn, t *schema.Table, pending []piece, starts []int64) (map[string]bool, error) {
-	candidates, since := []piece{}, tx.ReadTS()
+	candidates, since := []piece{}, tx.Snapshot.ReadTS()
 	for _, p := range pending {
 		if p.Snapshot != 0 && p.Storage == t.Storage() && t.Changed <= p.Snapshot && p.Digest == digestOf(p.within(starts)) {
 			candidates, since = append(candidates, p), min(since, p.Snapshot)
@@ -70,7 +70,7 @@ func currentPieces(ctx context.Context, tx *txn.Txn, t *schema.Table, pending []
 	if len(candidates) == 0 {
 		return current, nil
 	}
-	changes, err := tx.ChangedSince(ctx, t, starts[0], endOf(t, starts), since)
+	changes, err := tx.Snapshot.ChangedSince(ctx, t, starts[0], endOf(t, starts), since)
 	for _, p := range candidates {
 		if newestChange(changes, p.From, p.Before) <= p.Snapshot {
 			current[p.ID] = true

@@ -97,8 +97,8 @@ func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shard
 		if current, err = currentPieces(ctx, tx, t, r.Pending, starts); err != nil {
 			return err
 		}
-		since := tx.ReadTS() - min(tx.ReadTS(), schema.Timestamp(recently.Milliseconds())<<schema.LogicalBits)
-		recent, err = tx.ChangedSince(ctx, t, starts[0], endOf(t, starts), since)
+		since := tx.Snapshot.ReadTS() - min(tx.Snapshot.ReadTS(), schema.Timestamp(recently.Milliseconds())<<schema.LogicalBits)
+		recent, err = tx.Snapshot.ChangedSince(ctx, t, starts[0], endOf(t, starts), since)
 		return err
 	}); err != nil || len(starts) == 0 {
 		return err

@@ -53,7 +53,7 @@ func (s *Service) writePiece(ctx context.Context, f *folder, t *schema.Table, st
 		if t, err = s.renew(t); err != nil {
 			return err
 		}
-		p.Snapshot, rest = tx.ReadTS(), starts
+		p.Snapshot, rest = tx.Snapshot.ReadTS(), starts
 		w.describe(t, p.Snapshot)
 		for end := time.Now().Add(pieceTime); len(rest) > 0 && time.Now().Before(end); {
 			// The slices of a merged shard are read together, because each scan reads the whole shard.

@@ -10,7 +10,7 @@ import (
 )
 
 // In a cluster, a short autocommit statement that only adds references leaves their check to its commit
-// (txn.Txn.ReferAtCommit). The commit reports any doubt as a conflict. The statement then runs again with
+// (txn.Committer.ReferAtCommit). The commit reports any doubt as a conflict. The statement then runs again with
 // locks, so that run does all the waiting and reports all errors.
 
 // AllowsCheckAtCommit reports whether a commit can check all foreign keys of a table.
@@ -42,7 +42,7 @@ func (f *Enforcer) enforceAtCommit(ctx context.Context) error {
 	if isLeft, err := f.leaveToCommit(ctx, sets); isLeft || err != nil {
 		return err
 	}
-	f.session.Txn().ForgetReferences()
+	f.session.Txn().Committer.ForgetReferences()
 	f.session.LockEagerly()
 	for _, set := range sets {
 		err := f.checkKeys(ctx, set, false)
@@ -66,7 +66,7 @@ func (f *Enforcer) leaveToCommit(ctx context.Context, sets []*keySet) (isLeft bo
 			return false, nil
 		}
 		for row := range set.keys.Len() {
-			if isLeft, err := f.session.Txn().ReferAtCommit(ctx, to, rowOf(set.keys.Keys(), row)); !isLeft {
+			if isLeft, err := f.session.Txn().Committer.ReferAtCommit(ctx, to, rowOf(set.keys.Keys(), row)); !isLeft {
 				return false, err
 			}
 		}

@@ -37,7 +37,7 @@ func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) er
 		return err
 	}
 	if set.keys.Len() == 1 && f.isPrimaryKey(set, k, from, to) { // the usual case of a one-row INSERT
-		if isLocked, err := f.session.Txn().TryLockKey(ctx, to, rowOf(set.keys.Keys(), 0)); isLocked || err != nil {
+		if isLocked, err := f.session.Txn().RowLocks.TryLockKey(ctx, to, rowOf(set.keys.Keys(), 0)); isLocked || err != nil {
 			return err
 		}
 	}
@@ -124,7 +124,7 @@ func (f *Enforcer) deleteExpired(ctx context.Context, set *keySet, keys []int, f
 // coverUnlocked makes up for rows that were removed without a lock, there being too many: nobody else may refer to
 // any then.
 func (f *Enforcer) coverUnlocked(ctx context.Context, from *schema.Table) error {
-	if !f.session.Txn().Unlocked() {
+	if !f.session.Txn().RowLocks.Unlocked() {
 		return nil
 	}
 	return f.session.BlockWriters(ctx, from)
@@ -152,15 +152,15 @@ func (f *Enforcer) absent(ctx context.Context, set *keySet, keys []int, locks bo
 		})
 	}
 	if !locks {
-		err = f.session.Txn().Newest(look)
-	} else if err = look(); errors.As(err, new(*txn.ConflictError)) && f.session.Txn().Snapshot() != 0 {
+		err = f.session.Txn().Snapshot.Newest(look)
+	} else if err = look(); errors.As(err, new(*txn.ConflictError)) && f.session.Txn().Snapshot.FixedTS() != 0 {
 		// A row has changed since the snapshot. That is no matter if it has kept its key.
 		conflict := err
 		locks = false
 		if err = look(); err == nil {
 			seen := slices.Clone(found)
 			locks = true
-			err = f.session.Txn().Newest(look)
+			err = f.session.Txn().Snapshot.Newest(look)
 			for i := range found {
 				if err == nil && seen[i] && !found[i] {
 					err = conflict
@@ -179,7 +179,7 @@ func (f *Enforcer) absent(ctx context.Context, set *keySet, keys []int, locks bo
 
 // referred returns one of some keys that a row refers to, below 0 for none.
 func (f *Enforcer) referred(ctx context.Context, set *keySet, keys []int) (row int, err error) {
-	err = f.session.Txn().Newest(func() error {
+	err = f.session.Txn().Snapshot.Newest(func() error {
 		return f.inner(ctx, set, keys, func(k *schema.ForeignKey, from, _ *schema.Table) string {
 			return "SELECT k.n FROM " + tableName(from) + " AS t, " + set.source() + " WHERE " + matches(from, k.Columns) + " LIMIT 1 FOR KEY SHARE OF t"
 		}, func(b *vector.Batch) {
@@ -211,7 +211,7 @@ func (f *Enforcer) actOn(ctx context.Context, set *keySet) error {
 			}
 		}
 		err := f.overKeys(ctx, set, keys, set.action, true, func(*vector.Batch) {})
-		if err != nil || f.session.Txn().Snapshot() == 0 {
+		if err != nil || f.session.Txn().Snapshot.FixedTS() == 0 {
 			return err
 		}
 		// What others have committed since the snapshot is not the transaction's to change.

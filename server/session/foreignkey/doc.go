@@ -18,6 +18,6 @@
 //
 // Operators in each plan would need a second implementation of locking, restarts and cascades. Bulk
 // loads are barely slower this way. A one-row INSERT would cost a second statement, so under READ
-// COMMITTED it locks the row of a primary key directly (txn.Txn.TryLockKey). Both
+// COMMITTED it locks the row of a primary key directly (txn.RowLocks.TryLockKey). Both
 // tables' descriptors record the foreign key, so DDL on either blocks the writers of both.
 package foreignkey

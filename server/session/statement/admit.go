@@ -10,7 +10,7 @@ import (
 
 // ticket describes the running statement to package admission. hasRun says that the transaction has run one before.
 func (r *Runner) ticket(kind uint64, hasRun bool) admission.Ticket {
-	return admission.Ticket{Kind: kind, IsUnderway: hasRun || r.Tx.txn != nil && r.Tx.txn.ReadTS() != 0 || r.Advisory.HoldsAny()}
+	return admission.Ticket{Kind: kind, IsUnderway: hasRun || r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0 || r.Advisory.HoldsAny()}
 }
 
 // admit waits until the node has room for an attempt of the running statement.

@@ -37,7 +37,7 @@ func (tx *Transaction) readPast(ctx context.Context, asOf ast.Expr) error {
 	if err != nil {
 		return err
 	}
-	if err := tx.Txn().ReadAt(ctx, at); err != nil {
+	if err := tx.Txn().Snapshot.ReadAt(ctx, at); err != nil {
 		return tx.runner.Translate(err)
 	}
 	tx.asOf = t

@@ -97,7 +97,7 @@ func (r *Runner) system() *syscat.Reader {
 	reader := r.Engine.System.Reader(view, r.host.Catalog())
 	reader.InTransactionBlock = r.Tx.HasOtherStatements()
 	if r.Tx.txn != nil {
-		reader.Statement = r.Tx.txn.StatementSnapshot()
+		reader.Statement = r.Tx.txn.Snapshot.OfStatement()
 	}
 	return reader
 }

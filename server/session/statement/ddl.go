@@ -266,7 +266,7 @@ func (tx *Transaction) OpenDrafts(ctx context.Context) error {
 // commitRows commits the transaction t, with what it has changed in the catalog.
 func (tx *Transaction) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) error {
 	if len(tx.drops) > 0 {
-		if err := t.ValidateForDrop(ctx); err != nil {
+		if err := t.Committer.ValidateForDrop(ctx); err != nil {
 			defer tx.giveUp(c)
 			return errors.Join(err, t.Rollback(ctx))
 		}

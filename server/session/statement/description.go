@@ -17,7 +17,7 @@ type Description struct {
 func (ds *Description) SyncCatalogForParse(ctx context.Context, mayRepeat bool) error {
 	r := ds.runner
 	// A transaction that keeps its snapshot takes no further timestamp, and so would check nothing.
-	if !mayRepeat || r.Tx.catalog != nil || r.Tx.txn != nil && r.Tx.txn.Snapshot() != 0 || !r.Vars.Values().Shortcuts {
+	if !mayRepeat || r.Tx.catalog != nil || r.Tx.txn != nil && r.Tx.txn.Snapshot.FixedTS() != 0 || !r.Vars.Values().Shortcuts {
 		return r.Tx.SyncCatalog(ctx)
 	}
 	ds.revision = r.Tx.View().DefinitionsRev()

@@ -176,8 +176,8 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	}
 	isOwnStatement := from&(FromClient|FromFunction) != 0 && req.Plan == nil && !req.KeepsSnapshot
 	if r.modeOf(e.Plan, ownsSnapshot.when(isOwnStatement && how.Lifetime == WithinRun && how.ReplaceTxn == nil)).locks == lockAsRead {
-		t.LockAsRead(e.Plan.keyLock)
-		defer t.LockAsRead(nil) // a key that is NULL opens no scan
+		t.RowLocks.LockAsRead(e.Plan.keyLock)
+		defer t.RowLocks.LockAsRead(nil) // a key that is NULL opens no scan
 	}
 	return e.root.Open(q)
 }

@@ -11,7 +11,7 @@ import (
 func (ps *Plans) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
 	r := ps.runner
 	x := r.Tx.txn
-	if x == nil || x.Snapshot() == 0 || p.DDL || st.inner {
+	if x == nil || x.Snapshot.FixedTS() == 0 || p.DDL || st.inner {
 		return p, nil
 	}
 	view := r.Tx.View()
@@ -23,7 +23,7 @@ func (ps *Plans) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
 				written = append(written, t.ID)
 			}
 			// A former storage lacks the transaction's own rows. For a read of the past it may be gone.
-			if f := t.StoredAt(x.Snapshot()); f != nil && !x.HasWritten(t.Storage()) && (r.Tx.asOf.IsZero() || r.Engine.hasShards(f)) {
+			if f := t.StoredAt(x.Snapshot.FixedTS()); f != nil && !x.HasWritten(t.Storage()) && (r.Tx.asOf.IsZero() || r.Engine.hasShards(f)) {
 				formers = append(formers, f)
 			}
 		}

@@ -115,7 +115,7 @@ func (r *Runner) txFacts() facts {
 // modeOf returns the mode of a plan in the running statement. known is what only the caller can tell.
 func (r *Runner) modeOf(p *Plan, known facts) mode {
 	f := known | r.txFacts() | runsToEnd.when(r.Tx.frame.delivery.runsToEnd(p)) |
-		hasRead.when(r.Tx.txn != nil && r.Tx.txn.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
+		hasRead.when(r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
 	// The other facts take a walk through the plan, so they are gathered only where they can matter.
 	if !f.has(alone) {
 		f |= locksOneRow.when(r.keyLockOf(p) != nil)

@@ -77,7 +77,7 @@ func (fw *Forwarder) mayLend() bool {
 	case r.Tx.foreign.HasModes() || r.Tx.triggers.HasModes():
 		return false
 	}
-	return r.Tx.Txn().MayLend()
+	return r.Tx.Txn().Loans.MayLend()
 }
 
 // NewJob returns the job for a plan from Plan, without its group and its data. If the statement belongs

@@ -36,7 +36,7 @@ func storedAmong(view *catalog.View, a *privilege.Access, storages []schema.Tabl
 // the snapshot. The plan scans the present partitions, so it would miss rows or find foreign ones.
 // No scan can notice that, because none reads the parent, and pruning may leave no scan at all.
 func (r *Runner) checkPartitions(p *Plan) error {
-	snapshot := r.Tx.txn.ReadTS()
+	snapshot := r.Tx.txn.Snapshot.ReadTS()
 	for _, a := range p.Access {
 		if a.Need == schema.Insert {
 			continue // new rows belong in the present partitions

@@ -298,7 +298,7 @@ func (ps *Plans) indexesAt() schema.Timestamp {
 	if !ps.runner.Tx.behind {
 		return 0
 	}
-	return ps.runner.Tx.txn.Snapshot()
+	return ps.runner.Tx.txn.Snapshot.FixedTS()
 }
 
 // tables is what the planner sees of the catalog.

@@ -23,7 +23,7 @@ type firstCatalog struct {
 // checkNotReplaced refuses a plan that reads a table whose rows others have replaced since the transaction's
 // first statement.
 func (r *Runner) checkNotReplaced(p *Plan) error {
-	if r.Tx.txn.Snapshot() == 0 {
+	if r.Tx.txn.Snapshot.FixedTS() == 0 {
 		return nil
 	}
 	first, committed := &r.Tx.first, cmp.Or(r.Tx.frame.shown, r.Engine.Catalog.View().In(r.databaseID))
@@ -37,7 +37,7 @@ func (r *Runner) checkNotReplaced(p *Plan) error {
 		for _, t := range tablesOf(r.Tx.View(), a) {
 			// A table or storage that is not committed is the transaction's own. The scans refuse a later Since themselves.
 			now := committed.TableByID(t.ID)
-			if now != nil && now.Storage() == t.Storage() && (first.hasLostName(now) || now.Since <= r.Tx.txn.Snapshot() && first.hasOtherRows(now)) {
+			if now != nil && now.Storage() == t.Storage() && (first.hasLostName(now) || now.Since <= r.Tx.txn.Snapshot.FixedTS() && first.hasOtherRows(now)) {
 				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").
 					WithDetail("The rows of relation \"%s\" have been replaced since the snapshot was taken.", t.Name)
 			}

@@ -156,7 +156,7 @@ func (r *Runner) wantsRestart(at Level, err error) bool {
 	if at == ClientLevel && (r.Tx.frame.hasCalled || r.isCommitted) {
 		return false
 	}
-	if errors.Is(err, txn.ErrIndexNewer) && !r.Tx.behind && r.Tx.txn != nil && (r.Tx.txn.Snapshot() != 0 || at == serverLevel) {
+	if errors.Is(err, txn.ErrIndexNewer) && !r.Tx.behind && r.Tx.txn != nil && (r.Tx.txn.Snapshot.FixedTS() != 0 || at == serverLevel) {
 		// This holds even if the statement cannot be repeated. Its caller then does not restart for
 		// the same error, which it must not, because it may have ended already.
 		r.Tx.behind = true

@@ -154,7 +154,7 @@ func (r *Runner) planRequest(ctx context.Context, req Request) (*Plan, error) {
 		return r.beginWithoutExpired(ctx, req.Statement)
 	}
 	p, err := r.Plans.ready(ctx, req.Statement)
-	r.Tx.frame.hasSnapshot = err == nil && r.Tx.txn.ReadTS() != 0 && !r.Tx.hasJustDeletedFrom(r.Tx.View(), p)
+	r.Tx.frame.hasSnapshot = err == nil && r.Tx.txn.Snapshot.ReadTS() != 0 && !r.Tx.hasJustDeletedFrom(r.Tx.View(), p)
 	return p, err
 }
 
@@ -197,7 +197,7 @@ func (r *Runner) PlanAtSnapshot(ctx context.Context, st *Statement) (*Plan, erro
 	plan, err := r.Plans.ready(ctx, st)
 	for holds := false; err == nil && !plan.DDL && !holds; {
 		// Only the first snapshot of a transaction can be one of the shortcuts for autocommit.
-		planned, isOrdinary := plan.definitions, r.Tx.txn != nil && r.Tx.txn.ReadTS() != 0
+		planned, isOrdinary := plan.definitions, r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0
 		if holds, err = r.Tx.take(ctx, plan); err == nil && !holds {
 			plan, err = r.Plans.ready(ctx, st)
 			holds = err == nil && isOrdinary && r.Plans.adoptSnapshot(plan, planned)

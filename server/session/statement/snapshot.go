@@ -96,7 +96,7 @@ func (tx *Transaction) handOverXID(t *txn.Txn) {
 		case t == nil:
 			xid.Release()
 		default:
-			t.Carry(xid)
+			t.Committer.Carry(xid)
 		}
 	}
 	tx.xids.xid, tx.xids.placeholder, tx.xids.isInFirstWrite = nil, nil, false
@@ -130,7 +130,7 @@ func (tx *Transaction) DescribeSnapshot(ctx context.Context, snapshot txn.Statem
 // ExportSnapshot is syscat.Session's.
 func (tx *Transaction) ExportSnapshot() (string, error) {
 	switch {
-	case tx.txn == nil || tx.txn.ReadTS() == 0:
+	case tx.txn == nil || tx.txn.Snapshot.ReadTS() == 0:
 		return "", sqlerr.NotSupported("pg_export_snapshot() in this kind of statement")
 	case !tx.asOf.IsZero():
 		return "", sqlerr.NotSupported("pg_export_snapshot() with AS OF SYSTEM TIME")
@@ -151,15 +151,15 @@ func (tx *Transaction) ReleaseSnapshot() {
 		return
 	}
 	// In a pipeline, further statements may follow unannounced. They must not depend on this snapshot.
-	if tx.txn != nil && tx.txn.Snapshot() == 0 && countScans(p.Plan) == 0 {
-		tx.txn.HoldOnly()
+	if tx.txn != nil && tx.txn.Snapshot.FixedTS() == 0 && countScans(p.Plan) == 0 {
+		tx.txn.Snapshot.HoldOnly()
 	}
 }
 
 // ExportSnapshot exports the snapshot of a transaction. Its importers judge by expiry whether a row has expired,
 // however late they begin. That time is the last part of the name.
 func (e *Engine) ExportSnapshot(t *txn.Txn, expiry time.Time) (string, error) {
-	name, err := t.ExportSnapshot()
+	name, err := t.Snapshot.Export()
 	if err == nil {
 		name += "-" + strconv.FormatInt(expiry.UnixMicro(), 10)
 	}
@@ -186,7 +186,7 @@ func (tx *Transaction) importSnapshot(ctx context.Context, name string) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
 	snapshot, expiry := cutExpiry(name)
-	err := tx.Txn().ImportSnapshot(ctx, snapshot)
+	err := tx.Txn().Snapshot.Import(ctx, snapshot)
 	if errors.Is(err, txn.ErrNoSnapshot) {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", name)
 	}

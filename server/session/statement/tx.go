@@ -318,7 +318,7 @@ func (tx *Transaction) EndImplicit(ctx context.Context, failed bool) (err error)
 // Commit commits what is open; after an error it is rolled back.
 func (tx *Transaction) Commit(ctx context.Context) error {
 	r := tx.runner
-	err := tx.triggers.FireDeferred(ctx, true) // first, because their functions may change s.tx
+	err := tx.triggers.FireDeferred(ctx, true) // first, because their functions may change the state
 	if err == nil {
 		err = r.confirmClaims(ctx)
 	}

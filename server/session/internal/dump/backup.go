@@ -70,7 +70,7 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 		var t *schema.Table
 		if t, err = s.backupTable(r.Table); err == nil {
 			s.Tx.CurrentTxn().UnlockRead(t.Storage())
-			s.Tx.CurrentTxn().ReleaseHold(t.Storage())
+			s.Tx.CurrentTxn().Snapshot.ReleaseHold(t.Storage())
 		}
 	case backup.StepPlan:
 		err = s.planRestore(ctx, a.Current.ID, w)
@@ -132,7 +132,7 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 	if s.Tx.View().DefinitionsRev() != view.DefinitionsRev() {
 		return nil, backup.ErrChanged("the catalog")
 	}
-	snapshot := &backup.Snapshot{Timestamp: t.ReadTS(), Catalog: view, Cluster: s.Engine.Cluster.View(), Locked: lock}
+	snapshot := &backup.Snapshot{Timestamp: t.Snapshot.ReadTS(), Catalog: view, Cluster: s.Engine.Cluster.View(), Locked: lock}
 	if snapshot.Frozen, err = s.Engine.Rollups.Frozen(ctx, t, view); err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 			held = append(held, view.TableByID(name.ID).Storage())
 		}
 	}
-	summary.HoldsTables = t.HoldOnly(held...)
+	summary.HoldsTables = t.Snapshot.HoldOnly(held...)
 	return summary, nil
 }
 
@@ -227,7 +227,7 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID, byKey
 			return nil, err
 		}
 	}
-	changes, err := s.Tx.CurrentTxn().ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, 0)
+	changes, err := s.Tx.CurrentTxn().Snapshot.ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, 0)
 	if err != nil {
 		return nil, err
 	}

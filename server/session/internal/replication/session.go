@@ -140,7 +140,7 @@ func (s *Session) createWithSnapshot(ctx context.Context, c *Command, w *pgwire.
 		if err == nil && mode == "use" {
 			err = s.tx.SetTransaction(ctx, &ast.SetTransaction{Snapshot: &snapshot})
 		}
-		return s.exporter.ReadTS(), err
+		return s.exporter.Snapshot.ReadTS(), err
 	})
 	if err != nil || mode != "export" {
 		s.EndExport()

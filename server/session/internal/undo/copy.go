@@ -35,7 +35,7 @@ func (s Session) keepTable(q *op.Context, c *ddl.Call) (copied *schema.Table, er
 	// The session's own transaction reads the present, and it has to write.
 	past := pastReader{tx: s.Engine.DB.Begin(txn.ReadCommitted), moment: moment}
 	defer func() { _ = past.tx.Rollback(context.WithoutCancel(q.Go)) }() // it has only read
-	if err := past.tx.ReadAt(q.Go, at); err != nil {
+	if err := past.tx.Snapshot.ReadAt(q.Go, at); err != nil {
 		return nil, err
 	}
 	if past.sources, err = s.sourcesAt(t, at); err != nil {
