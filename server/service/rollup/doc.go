@@ -8,7 +8,7 @@
 //
 // The planner turns a read into the stored rows of some ranges of time, UNION ALL the query over the
 // other ranges (planner/bind/select_rollup.go). The plan asks [Functions] for the ranges each time it
-// runs. They are the state at the statement's snapshot, less the buckets in which txn.ChangedSince
+// runs. They are the state at the statement's snapshot, less the buckets in which txn.Snapshot.ChangedSince
 // reports a change after the state's timestamp.
 //
 // A continuous aggregate on top of another reads that one as a view. It takes its changes from the
@@ -16,7 +16,7 @@
 //
 // # Joined tables
 //
-// Snapshot.ChangedRows returns the old and new values of the rows that differ in the columns that the query
+// txn.Snapshot.ChangedRows returns the old and new values of the rows that differ in the columns that the query
 // reads. A trace (trace.go) follows them to the source, which gives the buckets, and to a grouping
 // column, which gives the stale groups in those buckets. Wherever that fails, more becomes stale.
 //
