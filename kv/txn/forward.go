@@ -135,7 +135,8 @@ type forwarding struct {
 func (db *DB) Forward(ctx context.Context, job *Job) ([]byte, error) {
 	group := db.leader(job.Group)
 	node, err := group.Leader(ctx)
-	if err != nil || node == db.opts.Node {
+	// This node may be its own guest, but would end a lent transaction twice.
+	if err != nil || node == db.opts.Node && job.Txn != nil {
 		return nil, ErrNotForwarded
 	}
 	f := &forwarding{db: db, job: job, id: db.ids.Next(), node: node}

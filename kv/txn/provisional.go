@@ -87,7 +87,11 @@ func (f *Footprint) shardsRev(v *cluster.View) (rev int64) {
 }
 
 // GroupOf returns the group that has all shards which a statement may use, or the system group if there is none.
-func (db *DB) GroupOf(f *Footprint) schema.GroupID { return f.homeIn(db.opts.Cluster.View()).group }
+// With isPartial, that group only probably has them, and a Guest finds that out.
+func (db *DB) GroupOf(f *Footprint) (_ schema.GroupID, isPartial bool) {
+	h := f.homeIn(db.opts.Cluster.View())
+	return h.group, h.isPartial && h.group != schema.SystemGroup
+}
 
 func (f *Footprint) homeIn(v *cluster.View) *home {
 	rev := f.shardsRev(v)
@@ -211,8 +215,9 @@ func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footpr
 			p.group = t.db.leader(p.home.group)
 			local = p.group.Local()
 		}
-		// A query gains only if its origin confirms it, and not on the manager, whose timestamps are free.
-		if local == nil || len(f.Written) == 0 && (t.guest == nil || t.Reliance != nil) {
+		// A query gains only if its origin confirms it, and not on the manager, whose timestamps are free. But one
+		// for the latest rows also gains by leaving the other groups out.
+		if local == nil || len(f.Written) == 0 && (t.guest == nil || t.Reliance != nil && !p.home.isPartial) {
 			return t.Statement(ctx)
 		}
 	}

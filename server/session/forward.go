@@ -41,8 +41,8 @@ type forwardGuess struct {
 	pausedUntil atomic.Int64
 	// group is the schema.GroupID in which a worker has last found the rows of a plan that names none.
 	group atomic.Uint32
-	// hasWritten says that its last forwarded run has.
-	hasWritten atomic.Bool
+	// hasWritten describes its last forwarded run, and wasShort its last one here.
+	hasWritten, wasShort atomic.Bool
 }
 
 // noteShort lets a statement be forwarded from now on, unless it is pausing.
@@ -94,13 +94,11 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 	} else if guess.credit.Load() <= 0 {
 		guess.noteShort()
 	}
-	if s.runner.Engine.DB.Leads(f.Group) {
-		if isGuessed && f.Group != schema.SystemGroup {
-			guess.pause(missPause) // only a worker would notice that the rows have moved on
-		}
-		return s.query(ctx, p, limit, last, w)
+	isLedHere := s.runner.Engine.DB.Leads(f.Group) && !f.IsTentative
+	if isLedHere && isGuessed && f.Group != schema.SystemGroup {
+		guess.pause(missPause) // only a worker would notice that the rows have moved on
 	}
-	if guess.credit.Load() > 0 || s.runner.Vars.Values().ForwardsAlways {
+	if !isLedHere && (guess.credit.Load() > 0 || s.runner.Vars.Values().ForwardsAlways) {
 		if err := s.forward(ctx, p, f, guess, last, w); !errors.Is(err, txn.ErrNotForwarded) {
 			return err
 		}
@@ -108,10 +106,16 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
-		return s.query(ctx, p, limit, last, w)
+	}
+	if guess.wasShort.Load() && !f.Plan.Writes && f.Plan.Locks == "" {
+		ctx = wire.Brief(ctx) // for the parts that other nodes run
 	}
 	err := s.query(ctx, p, limit, last, w)
-	if err == nil && s.isShort() {
+	isShort := err == nil && s.isShort()
+	if guess.wasShort.Load() != isShort { // all cores read it
+		guess.wasShort.Store(isShort)
+	}
+	if isShort && guess.credit.Load() <= 0 {
 		guess.noteShort()
 	}
 	return err

@@ -114,7 +114,8 @@ func (w *world) autocommitIn(n *node, a action, row byte, wrap func(context.Cont
 			r.t.writes = []key{{row: row}}
 		}
 		var result []byte
-		group, definitions := db.GroupOf(&j.footprint), b.roles.catalog.View().DefinitionsRev()
+		group, _ := db.GroupOf(&j.footprint)
+		definitions := b.roles.catalog.View().DefinitionsRev()
 		if o.isForwarded = j.footprint.Reads && group != schema.SystemGroup && !db.Leads(group) && db.MayForward(); o.isForwarded {
 			result, o.isProvisional, o.err = j.forward(ctx, db, group, definitions)
 		} else {

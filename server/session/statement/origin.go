@@ -32,6 +32,9 @@ type Forwardable struct {
 	Plan *Plan
 	// Group has all its rows, and the statement is certain to be short. It is the system group if that is unknown.
 	Group schema.GroupID
+	// IsTentative marks a query that is tried in that group alone. Only a worker can take back any number of rows,
+	// so it needs one even if this node leads the group.
+	IsTentative bool
 }
 
 // Definitions returns the revision of the catalog that the plan was made for.
@@ -60,7 +63,8 @@ func (fw *Forwarder) Plan(st *Statement, params []vector.Datum) (f Forwardable, 
 	}
 	f.Plan, ok = p, len(p.Access) > 0 || p.Routines || p.Procedure != nil
 	if x := p.footprint(); x != nil {
-		f.Group = r.Engine.DB.GroupOf(x.FootprintOf(params))
+		f.Group, f.IsTentative = r.Engine.DB.GroupOf(x.FootprintOf(params))
+		f.IsTentative = f.IsTentative && r.Tx.alone
 		// A plain INSERT needs no other request than its commit.
 		ok = !r.Tx.alone || x.Footprint.Reads || x.CallsNextval || x.Referring != nil
 	}
