@@ -143,7 +143,7 @@ func TestFrozenBucketRefusesUpdate(t *testing.T) {
 	suite := fastitest.StartSuite(t, "--in-memory")
 	for _, key := range []string{"", ", PRIMARY KEY (id, ts)"} {
 		script(t, suite.Connect(t), `SET TIME ZONE 'UTC'
-			CREATE TABLE m (ts timestamptz NOT NULL, id int, v int, note text`+key+`) WITH (tsdb.hypertable, slice = '1 day')
+			CREATE TABLE m (ts timestamptz NOT NULL, id int, v float8, note text`+key+`) WITH (tsdb.hypertable, slice = '1 day')
 			INSERT INTO m SELECT timestamptz '2024-01-01' + i * interval '1 hour', i, 1 FROM generate_series(0, 95) i
 			CREATE MATERIALIZED VIEW days WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts, interval '12 hours'), sum(v) FROM m GROUP BY 1
 			SELECT count(*) FROM drop_chunks('m', timestamptz '2024-01-02 12:00') -- 1
@@ -155,6 +155,9 @@ func TestFrozenBucketRefusesUpdate(t *testing.T) {
 			UPDATE m SET v = 2 WHERE id = 40
 			SET fasti.late_rows = 'discard'; UPDATE m SET v = 2 WHERE id = 30
 			SELECT sum(sum) FROM days -- 97
+			UPDATE m SET v = 'NaN' WHERE id = 30; RESET fasti.late_rows
+			UPDATE m SET note = 'again'
+			UPDATE m SET v = 1 WHERE id = 30 -- 23514
 			DROP TABLE m CASCADE`)
 	}
 }

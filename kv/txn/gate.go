@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -103,7 +104,7 @@ func (t *Txn) checkReplaced(ctx context.Context, tbl *schema.Table, locators *ve
 	for k, row := range watched {
 		isSame := true
 		for c, i := range columns {
-			isSame = isSame && vector.At(old[c], k) == vector.At(b.Cols[i], int(row))
+			isSame = isSame && localscan.IsIdentical(vector.At(old[c], k), vector.At(b.Cols[i], int(row)))
 		}
 		if isSame {
 			same = append(same, row)

@@ -159,7 +159,7 @@ func (d *Diff) compare() (err error) {
 				next[i]++
 			}
 		}
-		if len(images) == 2 && slices.EqualFunc(images[0], images[1], isIdentical) {
+		if len(images) == 2 && slices.EqualFunc(images[0], images[1], IsIdentical) {
 			continue
 		}
 		for _, row := range images {
@@ -172,7 +172,7 @@ func (d *Diff) compare() (err error) {
 	return nil
 }
 
-// isIdentical compares floats by their bits, so that NaN equals itself and -0 differs from 0.
-func isIdentical(a, b vector.Datum) bool {
+// IsIdentical compares floats by their bits, so that NaN equals itself and -0 differs from 0.
+func IsIdentical(a, b vector.Datum) bool {
 	return a.Null == b.Null && a.I == b.I && a.W == b.W && a.S == b.S && math.Float64bits(a.F) == math.Float64bits(b.F)
 }
