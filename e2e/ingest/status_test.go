@@ -45,6 +45,23 @@ func TestPolicyRefusesPoint(t *testing.T) {
 	c.expect("SELECT sum(v) FROM m", "3")
 }
 
+// TestFullTableRefusesSamples checks that remote write and OTLP tell senders to give up at a quota, as line protocol does.
+func TestFullTableRefusesSamples(t *testing.T) {
+	gotest.Slow(t)
+	c := start(t)
+	const otlp = `{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"m","gauge":{"dataPoints":[{"timeUnixNano":"2000000000","asInt":"1"}]}}]}]}]}`
+	c.post(204, "/api/v1/write", compress(at(1, 1, "m")))
+	c.push(at(1, 1, "m"))
+	c.exec("ALTER TABLE public.m SET (max_size = '1B'); ALTER TABLE prometheus.samples SET (max_size = '1B')")
+	c.exec("ANALYZE") // publishes the sizes
+	for _, path := range []string{"/api/v1/write", api + "write"} {
+		require.Contains(t, c.post(400, path, compress(at(2, 1, "m"))), "max_size")
+	}
+	require.Contains(t, c.post(400, api+"otlp/v1/metrics", otlp, "Content-Type", "application/json"), "max_size")
+	c.exec("ALTER TABLE prometheus.samples RESET (max_size)")
+	c.push(at(2, 1, "m"))
+}
+
 // TestTagAndFieldOfOneName writes both in either order, and then each by itself.
 func TestTagAndFieldOfOneName(t *testing.T) {
 	gotest.Slow(t)

@@ -248,14 +248,17 @@ func IsRowError(err error) bool {
 		e.Code == sqlerr.InsufficientPrivilege && strings.Contains(e.Message, "violates row-level security policy")
 }
 
+// IsTableFull reports whether a table has reached its max_size. That counts as permanent: the table may stay
+// full for long, and the sender's retries would hold up all its other points.
+func IsTableFull(err error) bool {
+	e, ok := errors.AsType[*sqlerr.Error](err)
+	return ok && e.Code == sqlerr.ConfigurationLimitExceeded && e.Table != ""
+}
+
 // isPermanent reports whether the same statement would fail again. An error that is not known to be
 // permanent counts as temporary, because the sender then keeps its points.
 func isPermanent(err error) bool {
-	// A table may stay full for long, and the sender's retries would hold up the points of its other tables.
-	if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Code == sqlerr.ConfigurationLimitExceeded && e.Table != "" {
-		return true
-	}
-	return IsRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
+	return IsTableFull(err) || IsRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
 }
 
 // backOff waits for a random time before the next attempt, at most 128 ms.
