@@ -13,7 +13,7 @@ import (
 // SetShardState moves shards forward to a state; those that are there already, or
 // further, stay. It returns a revision at which the view shows it. ErrNoShard when
 // one of them does not exist; then none has changed. With ShardExpired, an ID from
-// View.Slices may also name a slice of a merged range.
+// View.Slices may also name a slice of a merged range. A large change takes several transactions; see ExpiresAtOnce.
 func (c *Cluster) SetShardState(ctx context.Context, ids []schema.ShardID, state schema.ShardState) (rev int64, err error) {
 	rev, err = c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
 		marks, shards := batch{}, ids
@@ -28,6 +28,35 @@ func (c *Cluster) SetShardState(ctx context.Context, ids []schema.ShardID, state
 		return 0, fmt.Errorf("cluster: shards to state %s: %w", state, err)
 	}
 	return rev, nil
+}
+
+// ExpiresAtOnce reports whether SetShardState expires some sorted results of Slices in one transaction, so
+// that a crash leaves all of them expired or none. That is always true of a single slice.
+func (v *View) ExpiresAtOnce(ids []schema.ShardID) bool {
+	if len(ids) == 0 || ids[0].Start == ids[len(ids)-1].Start {
+		return true
+	}
+	marks, shards := planExpiry(v, ids)
+	// The caller may name the shards of a merged range instead of its slices, so both count.
+	var last *MergedRange
+	for _, id := range ids {
+		if r := v.absorbing(id); r != nil && r != last {
+			for _, s := range v.AllShardsIn(id.Table, r.Start, r.End) {
+				shards = append(shards, s.ID)
+			}
+			last = r
+		}
+	}
+	txns, err := planChange(v, marks, shards, false, func(*chunk, int) {}, func(*schema.Shard) bool { return true })
+	if err != nil || len(txns) != 1 {
+		return len(txns) == 0 && err == nil
+	}
+	size := 0
+	for _, o := range txns[0].Then {
+		size += o.Size()
+	}
+	// The other half is room for what moves and merges change until then.
+	return max(len(txns[0].If), len(txns[0].Then)) <= batchOps/2 && size <= batchBytes/2
 }
 
 // RemoveShards forgets shards: after their groups have dropped the rows. Those that

@@ -41,7 +41,7 @@ func (n *Node) troubles() []string {
 		lines = append(lines, "the tables of recovered groups are not repaired yet; if fasti node recover was interrupted, run it again")
 	}
 	if waiting := n.waitingArchives.Load(); waiting > 0 { // anybody can read this, so it names no table
-		lines = append(lines, fmt.Sprintf("retention waits for archives that cannot be written (tables: %d); see fasti.archives", waiting))
+		lines = append(lines, fmt.Sprintf("retention waits for archives that fail or make no progress (tables: %d); see fasti.archives", waiting))
 	}
 	if !n.meta.Reachable() {
 		lines = append(lines, "the metadata store does not answer: a majority of its members is down or unreachable")

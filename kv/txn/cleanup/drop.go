@@ -94,6 +94,10 @@ func (u *Shards) empty(ctx context.Context, id schema.TableID) error {
 	if err := u.Leaders.DropTable(ctx, groups, id, rev); err != nil {
 		return err
 	}
+	// A removal of slices may have been interrupted before the table was rewritten or dropped.
+	if err := u.settle(ctx, id); err != nil {
+		return err
+	}
 	if rev, err = u.Cluster.DropTable(ctx, id); err != nil {
 		return err
 	}
@@ -117,16 +121,30 @@ func (u *Shards) FinishRemoval(ctx context.Context, id schema.TableID) error {
 	return u.Leaders.ClearSegments(ctx, id)
 }
 
-// Remove removes shards of a storage, and marks slices of merged ranges as expired. The caller holds
-// the storage's lock and has waited until all earlier commits are applied.
+// Remove removes shards of a storage that have no rows. The caller holds the storage's lock and has
+// waited until all earlier commits are applied.
 func (u *Shards) Remove(ctx context.Context, id schema.TableID, ids []schema.ShardID) error {
+	// The Archiver would take these shards for the slices that it has confirmed for a removal which failed.
+	if a := u.archiver.Load(); a != nil {
+		if err := (*a).Withdraw(ctx, id); err != nil {
+			return err
+		}
+	}
+	return u.removeInSteps(ctx, id, [][]schema.ShardID{ids})
+}
+
+// removeInSteps is Remove for shards that may have rows, and marks slices of merged ranges as expired.
+// Each step is a separate change of the metadata.
+func (u *Shards) removeInSteps(ctx context.Context, id schema.TableID, steps [][]schema.ShardID) (err error) {
 	u.node.ForgetStates(id)
 	// What has begun goes on: rows of half-removed slices could not be written.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RemovalTimeout)
 	defer cancel()
-	rev, err := u.Cluster.SetShardState(ctx, ids, schema.ShardExpired)
-	if err != nil {
-		return err
+	var rev int64
+	for _, ids := range steps {
+		if rev, err = u.Cluster.SetShardState(ctx, ids, schema.ShardExpired); err != nil {
+			return err
+		}
 	}
 	if err := u.node.Announce(ctx, rev); err != nil {
 		return err
@@ -157,8 +175,8 @@ func (u *Shards) removeExpired(ctx context.Context, id schema.TableID) error {
 
 // Forget removes shards or slices of one storage that have no rows any more from the metadata.
 func (u *Shards) Forget(ctx context.Context, ids []schema.ShardID) error {
-	if a := u.archiver.Load(); a != nil && len(ids) > 0 {
-		if err := (*a).Settle(ctx, ids[0].Table); err != nil {
+	if len(ids) > 0 {
+		if err := u.settle(ctx, ids[0].Table); err != nil {
 			return err
 		}
 	}
@@ -167,4 +185,11 @@ func (u *Shards) Forget(ctx context.Context, ids []schema.ShardID) error {
 		return err
 	}
 	return u.node.Announce(ctx, rev)
+}
+
+func (u *Shards) settle(ctx context.Context, id schema.TableID) error {
+	if a := u.archiver.Load(); a != nil {
+		return (*a).Settle(ctx, id)
+	}
+	return nil
 }

@@ -94,8 +94,12 @@ func (r *Slices) FilterExpiry(filter DropFilter) { r.expiryFilter.Store(&filter)
 type Archiver interface {
 	// Prepare copies the rows of some shards, usually while the table can be written. If it fails, they stay.
 	Prepare(ctx context.Context, t *schema.Table, shards []schema.ShardID) error
-	// Confirm runs while writers wait. It returns those of the shards whose copy is still complete.
-	Confirm(ctx context.Context, t *schema.Table, shards []schema.ShardID) ([]schema.ShardID, error)
+	// Confirm runs while writers wait. It returns those of the sorted shards whose copy is still complete, in
+	// steps. The caller expires each step with a call of its own.
+	Confirm(ctx context.Context, t *schema.Table, shards []schema.ShardID) (steps [][]schema.ShardID, _ error)
+	// Withdraw takes back what Confirm has allowed and has not happened. It runs while writers wait,
+	// before shards expire without Confirm.
+	Withdraw(ctx context.Context, storage schema.TableID) error
 	// Settle is told that the metadata is about to forget the expired shards and slices of a storage. Until
 	// then no writer can create them again. After a crash, it runs on the node that finishes the removal.
 	Settle(ctx context.Context, storage schema.TableID) error
@@ -104,18 +108,21 @@ type Archiver interface {
 // SetArchiver sets the Archiver.
 func (u *Shards) SetArchiver(a Archiver) { u.archiver.Store(&a) }
 
-// archived returns those of the shards that the Archiver lets go. The caller holds the table's lock.
-func (r *Slices) archived(ctx context.Context, t *schema.Table, shards []schema.ShardID, what removal) ([]schema.ShardID, error) {
+// archived returns those of the shards that the Archiver lets go, also divided into its steps. The caller
+// holds the table's lock.
+func (r *Slices) archived(ctx context.Context, t *schema.Table, shards []schema.ShardID, what removal) (confirmed []schema.ShardID, steps [][]schema.ShardID, err error) {
 	a := r.Shards.archiver.Load()
 	if a == nil {
-		return shards, nil
+		return shards, [][]schema.ShardID{shards}, nil
 	}
-	confirmed, err := (*a).Confirm(ctx, t, shards)
+	steps, err = (*a).Confirm(ctx, t, shards)
+	confirmed = slices.Concat(steps...)
+	slices.SortFunc(confirmed, schema.ShardID.Compare)
 	// Retention takes what it can get, so that a slice which is still being written holds back no others.
 	if err == nil && (len(confirmed) == 0 || len(confirmed) < len(shards) && !what.mayBePartial) {
 		err = txnerr.ErrBusy
 	}
-	return confirmed, err
+	return confirmed, steps, err
 }
 
 func (r *Slices) callDropHook(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
@@ -203,6 +210,12 @@ func (r *Slices) remove(ctx context.Context, id schema.TableID, current func(sch
 
 // expire removes shards of a table, with its lock.
 func (r *Slices) expire(ctx context.Context, t *schema.Table, what removal) ([]schema.ShardID, error) {
+	// The Archiver confirms no slices beside the shards that an interrupted removal has left.
+	if t.Archive != "" && r.Shards.Cluster.View().IsRemovingShards(t.Storage()) {
+		if err := r.Shards.removeExpired(ctx, t.Storage()); err != nil {
+			return nil, err
+		}
+	}
 	ids := r.selectSlices(t, what)
 	if len(ids) == 0 {
 		return nil, nil
@@ -214,7 +227,7 @@ func (r *Slices) expire(ctx context.Context, t *schema.Table, what removal) ([]s
 	if err := r.leaders.AwaitCommits(ctx, r.leaders.GroupsOf(id), id); err != nil {
 		return nil, err
 	}
-	ids, err := r.archived(ctx, t, ids, what)
+	ids, steps, err := r.archived(ctx, t, ids, what)
 	if err != nil {
 		return nil, err
 	}
@@ -225,8 +238,11 @@ func (r *Slices) expire(ctx context.Context, t *schema.Table, what removal) ([]s
 		return nil, err
 	}
 	view := r.Shards.Cluster.View()
-	whole, trimmed := splitMerged(view, t, ids, what.times(t))
-	return ids, r.Shards.Remove(ctx, id, append(whole, trimmed...))
+	for i, step := range steps {
+		whole, trimmed := splitMerged(view, t, step, what.times(t))
+		steps[i] = slices.Concat(whole, trimmed)
+	}
+	return ids, r.Shards.removeInSteps(ctx, id, steps)
 }
 
 // recordDrop tells the readers with older snapshots that some slices, which are sorted, are about to go.

@@ -1,6 +1,7 @@
 package slicearchive
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -43,6 +44,12 @@ func (p *piece) within(starts []int64) []int64 {
 	return starts[from:to]
 }
 
+// shardsIn returns the sorted shards that start in [from, before).
+func shardsIn(shards []schema.ShardID, from, before int64) []schema.ShardID {
+	position := func(us int64) int { return sort.Search(len(shards), func(i int) bool { return shards[i].Start >= us }) }
+	return shards[position(from):position(before)]
+}
+
 func digestOf(starts []int64) uint64 {
 	h := fnv.New64a()
 	_ = binary.Write(h, binary.BigEndian, starts) // a hash takes all writes
@@ -58,11 +65,13 @@ func newestChange(changes txn.ChangeSet, from, before int64) (newest schema.Time
 	return newest
 }
 
-// currentPieces returns the IDs of the pieces whose slices are all among starts, and are still as they were archived.
-func currentPieces(ctx context.Context, tx *txn.Txn, t *schema.Table, pending []piece, starts []int64) (map[string]bool, error) {
+// currentPieces returns the IDs of the pieces whose slices are all among the sorted shards, are still as they
+// were archived, and can expire at once. starts is liveStarts of those shards.
+func (s *Service) currentPieces(ctx context.Context, tx *txn.Txn, t *schema.Table, pending []piece, shards []schema.ShardID, starts []int64) (map[string]bool, error) {
 	candidates, since := []piece{}, tx.Snapshot.ReadTS()
 	for _, p := range pending {
-		if p.Snapshot != 0 && p.Storage == t.Storage() && t.Changed <= p.Snapshot && p.Digest == digestOf(p.within(starts)) {
+		if p.Snapshot != 0 && p.Storage == t.Storage() && t.Changed <= p.Snapshot && p.Digest == digestOf(p.within(starts)) &&
+			s.Cluster.View().ExpiresAtOnce(shardsIn(shards, p.From, p.Before)) {
 			candidates, since = append(candidates, p), min(since, p.Snapshot)
 		}
 	}
@@ -80,17 +89,16 @@ func currentPieces(ctx context.Context, tx *txn.Txn, t *schema.Table, pending []
 }
 
 // Confirm implements cleanup.Archiver. It flags the current pieces, and returns the shards that those have.
-func (s *Service) Confirm(ctx context.Context, t *schema.Table, shards []schema.ShardID) (confirmed []schema.ShardID, _ error) {
+func (s *Service) Confirm(ctx context.Context, t *schema.Table, shards []schema.ShardID) (steps [][]schema.ShardID, _ error) {
 	// Another node may have given the table its archive just before the lock was taken.
 	if err := s.DB.Sync(ctx); err != nil {
 		return nil, err
 	}
-	if t = s.Catalog.Table(t.ID); t == nil || t.Archive == "" {
-		return shards, nil
-	}
-	// After this, no flagged piece has lost its slices.
-	if err := s.Settle(ctx, t.Storage()); err != nil {
+	if err := s.Withdraw(ctx, t.Storage()); err != nil {
 		return nil, err
+	}
+	if t = s.Catalog.Table(t.ID); t == nil || t.Archive == "" {
+		return [][]schema.ShardID{shards}, nil
 	}
 	records, err := s.loadOwn(ctx)
 	r := recordOf(records, t.ID, t.Archive)
@@ -100,34 +108,65 @@ func (s *Service) Confirm(ctx context.Context, t *schema.Table, shards []schema.
 	starts := s.liveStarts(t, shards)
 	var current map[string]bool
 	if err := s.atSnapshot(ctx, func(tx *txn.Txn) (err error) {
-		current, err = currentPieces(ctx, tx, t, r.Pending, starts)
+		current, err = s.currentPieces(ctx, tx, t, r.Pending, shards, starts)
 		return err
 	}); err != nil {
 		return nil, err
 	}
+	view := s.Cluster.View()
+	expired := expiredIn(view, t.Storage())
+	var flagged []piece
 	if err := s.update(ctx, r, func(r *record) error {
+		flagged = nil
 		for i := range r.Pending {
-			if p := &r.Pending[i]; p.Storage == t.Storage() {
-				p.IsDropping = current[p.ID]
+			// What has expired already would pass for the commit of this piece.
+			if p := &r.Pending[i]; current[p.ID] && !expired.touch(p) {
+				p.IsDropping = true
+				flagged = append(flagged, *p)
 			}
 		}
 		return nil
 	}); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(shards), func(id schema.ShardID) bool {
+	slices.SortFunc(flagged, func(a, b piece) int { return cmp.Compare(a.From, b.From) })
+	steps = stepsOf(view, flagged, shards)
+	// Shards without rows need no piece.
+	rest := slices.DeleteFunc(slices.Clone(shards), func(id schema.ShardID) bool {
 		_, hasRows := slices.BinarySearch(starts, id.Start)
-		return hasRows && !slices.ContainsFunc(r.Pending, func(p piece) bool { return current[p.ID] && p.overlaps(id.Start, t.SliceEnd(id.Start)) })
-	}), nil
+		return hasRows || slices.ContainsFunc(flagged, func(p piece) bool { return p.overlaps(id.Start, id.Start+1) })
+	})
+	if len(rest) > 0 {
+		steps = append(steps, rest)
+	}
+	return steps, nil
 }
 
-// Settle implements cleanup.Archiver. It makes the flagged pieces final whose slices have expired.
-func (s *Service) Settle(ctx context.Context, storage schema.TableID) error {
-	view := s.Cluster.View()
-	if view.Level() < cluster.LevelArchives {
+// stepsOf returns the shards of some sorted, current pieces, in lists of whole pieces that expire at once.
+func stepsOf(view *cluster.View, pieces []piece, shards []schema.ShardID) [][]schema.ShardID {
+	if len(pieces) == 0 {
 		return nil
 	}
-	var expired [][2]int64
+	var ids []schema.ShardID
+	for _, p := range pieces {
+		ids = append(ids, shardsIn(shards, p.From, p.Before)...)
+	}
+	if len(pieces) == 1 || view.ExpiresAtOnce(ids) {
+		return [][]schema.ShardID{ids}
+	}
+	half := len(pieces) / 2
+	return append(stepsOf(view, pieces[:half], shards), stepsOf(view, pieces[half:], shards)...)
+}
+
+// timeRanges lists ranges [from, before).
+type timeRanges [][2]int64
+
+func (l timeRanges) touch(p *piece) bool {
+	return slices.ContainsFunc(l, func(r [2]int64) bool { return p.overlaps(r[0], r[1]) })
+}
+
+// expiredIn returns the times of the expired shards and slices of a storage.
+func expiredIn(view *cluster.View, storage schema.TableID) (expired timeRanges) {
 	for _, id := range view.ExpiredSlices(storage) {
 		expired = append(expired, [2]int64{id.Start, id.Start + 1})
 	}
@@ -138,20 +177,52 @@ func (s *Service) Settle(ctx context.Context, storage schema.TableID) error {
 			}
 		}
 	}
-	if len(expired) == 0 {
+	return expired
+}
+
+// Settle implements cleanup.Archiver. It makes the flagged pieces final whose slices have expired.
+func (s *Service) Settle(ctx context.Context, storage schema.TableID) error {
+	if len(expiredIn(s.Cluster.View(), storage)) == 0 {
 		return nil
 	}
-	isDropped := func(p piece) bool {
-		return p.IsDropping && p.Storage == storage && slices.ContainsFunc(expired, func(r [2]int64) bool { return p.overlaps(r[0], r[1]) })
+	return s.resolveFlags(ctx, storage, false)
+}
+
+// Withdraw implements cleanup.Archiver. It is Settle, and takes back the flags of the other pieces.
+func (s *Service) Withdraw(ctx context.Context, storage schema.TableID) error {
+	return s.resolveFlags(ctx, storage, true)
+}
+
+func (s *Service) resolveFlags(ctx context.Context, storage schema.TableID, withdraws bool) error {
+	if s.Cluster.View().Level() < cluster.LevelArchives {
+		return nil
 	}
+	isFlagged := func(p piece) bool { return p.IsDropping && p.Storage == storage }
 	records, err := s.load(ctx, "")
+	records = slices.DeleteFunc(records, func(r *record) bool { return !slices.ContainsFunc(r.Pending, isFlagged) })
+	if withdraws && len(records) > 0 {
+		// An outdated view could hide the commit of a piece, whose files would then be deleted. A change of
+		// nothing brings the view up to the manager's.
+		_, err = s.DB.Shards.Cluster.SetShardState(ctx, nil, schema.ShardExpired)
+	}
+	if len(records) == 0 || err != nil {
+		return err
+	}
+	expired := expiredIn(s.Cluster.View(), storage)
 	for _, r := range records {
-		if slices.ContainsFunc(r.Pending, isDropped) {
-			err = errors.Join(err, s.update(ctx, r, func(r *record) error {
-				r.Pending = slices.DeleteFunc(r.Pending, isDropped)
-				return nil
-			}))
-		}
+		err = errors.Join(err, s.update(ctx, r, func(r *record) error {
+			var pending []piece
+			for _, p := range r.Pending {
+				if !isFlagged(p) || !expired.touch(&p) {
+					p.IsDropping = p.IsDropping && (!withdraws || p.Storage != storage)
+					pending = append(pending, p)
+				} else if w := r.Waiting; w != nil && p.overlaps(w.Start, w.Start+1) {
+					r.Waiting = nil
+				}
+			}
+			r.Pending = pending
+			return nil
+		}))
 	}
 	return err
 }

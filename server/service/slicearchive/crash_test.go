@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/replication/manager"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/txntest"
 	"github.com/dejaq/fasti/meta/etcd"
@@ -133,7 +134,7 @@ func TestConfirmNeedsUnchangedSlices(t *testing.T) {
 	e.Insert(table, 7e6+1, 9e6)
 	confirmed, err := e.service.Confirm(t.Context(), table, e.DB.Retention.List(table, math.MinInt64, math.MaxInt64))
 	require.NoError(t, err)
-	require.Equal(t, first, confirmed)
+	require.Equal(t, [][]schema.ShardID{first}, confirmed)
 
 	// The rest of a piece would be archived again later.
 	confirmed, err = e.service.Confirm(t.Context(), table, first[:1])
@@ -170,4 +171,125 @@ func TestSweep(t *testing.T) {
 	require.NoError(t, e.service.Sweep(t.Context()))
 	require.Zero(t, e.rowsInFiles(kept))
 	require.Equal(t, 6, e.rowsInFiles(due))
+}
+
+// interruptedShards stands for a node that dies after the first transaction by which it expires shards.
+type interruptedShards struct{ manager.Shards }
+
+func (s interruptedShards) SetShardState(ctx context.Context, ids []schema.ShardID, state schema.ShardState) (int64, error) {
+	const keysOfTransaction = 120
+	_, err := s.Shards.SetShardState(ctx, ids[:min(len(ids), keysOfTransaction)], state)
+	return 0, errors.Join(err, errCrash)
+}
+
+// failingShards stands for a node that dies just before it expires shards.
+type failingShards struct{ manager.Shards }
+
+func (failingShards) SetShardState(context.Context, []schema.ShardID, schema.ShardState) (int64, error) {
+	return 0, errCrash
+}
+
+// crashIn runs retention on a node whose changes of shards fail.
+func (e *env) crashIn(shards manager.Shards, t *schema.Table) {
+	before := e.DB.Shards.Cluster
+	e.DB.Shards.Cluster = shards
+	require.ErrorIs(e, e.expire(t), errCrash)
+	e.DB.Shards.Cluster = before
+}
+
+// requireArchivedOnce lets recovery and retention finish, and counts the rows in the place.
+func (e *env) requireArchivedOnce(t *schema.Table, rows int) {
+	require.NoError(e, e.DB.Recover(e.Context(), func(schema.TableID) bool { return true }))
+	if err := e.expire(t); err != nil {
+		require.ErrorIs(e, err, txn.ErrBusy)
+	}
+	require.NoError(e, e.expire(t))
+	require.Zero(e, e.Rows(t))
+	require.Equal(e, rows, e.rowsInFiles(t))
+}
+
+// TestCrashWithinLargeRemoval interrupts the removal of slices that lie so far apart that each has a key of
+// its own in the metadata, and one transaction cannot expire them all.
+func TestCrashWithinLargeRemoval(t *testing.T) {
+	e := newEnv(t)
+	table := e.archivedTable()
+	var times []int64
+	for i := range int64(122) { // from 128 shards on, sparse slices share keys
+		times = append(times, (i+1)*1e10)
+	}
+	e.Insert(table, times...)
+	e.crashIn(interruptedShards{e.Cluster}, table)
+	e.requireArchivedOnce(table, 128)
+}
+
+// TestEmptyShardIsNoCommit removes an unwritten shard in the range of a piece whose own removal fails,
+// after that failure and, halfway, before it.
+func TestEmptyShardIsNoCommit(t *testing.T) {
+	for _, isBefore := range []bool{false, true} {
+		e := newEnv(t)
+		table := e.archivedTable()
+		empty := []schema.ShardID{{Table: table.Storage(), Start: 3e6}}
+		_, err := e.Cluster.CreateShards(t.Context(), table, empty, 0)
+		require.NoError(t, err)
+		if isBefore {
+			_, err = e.Cluster.SetShardState(t.Context(), empty, schema.ShardExpired)
+			require.NoError(t, err)
+		}
+		_, err = e.service.Confirm(t.Context(), table, e.prepare(table))
+		require.NoError(t, err)
+		if !isBefore {
+			require.NoError(t, e.DB.Shards.Remove(t.Context(), table.Storage(), empty))
+		}
+		e.requireArchivedOnce(table, 6)
+	}
+}
+
+// TestRewriteAfterCrash gives a table a new storage after a crash just before or just after the commit point.
+func TestRewriteAfterCrash(t *testing.T) {
+	e := newEnv(t)
+	for _, shards := range []manager.Shards{failingShards{e.Cluster}, interruptedShards{e.Cluster}} {
+		old := e.archivedTable()
+		e.crashIn(shards, old)
+		// A second table with the same record and the remaining rows stands for the new storage.
+		table := e.Table(func(t *schema.Table) { t.Name, t.Archive, t.Retention = "t"+newID(), old.Archive, 1 })
+		records, err := e.service.loadOwn(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, e.service.update(t.Context(), recordOf(records, old.ID, old.Archive), func(r *record) error {
+			r.Table = table.ID
+			return nil
+		}))
+		e.Insert(table, []int64{9e6, 1e6, 1e6 + 1, 2e6, 2e6 + 1, 5e6, 5e6 + 1}[:1+e.Rows(old)]...)
+		require.NoError(t, e.DB.Shards.Truncate(t.Context(), old))
+		require.NoError(t, e.expire(table))
+		require.Equal(t, 7, e.rowsInFiles(old))
+		files, err := e.service.Files(t.Context(), table)
+		require.NoError(t, err)
+		var listed int64
+		for _, f := range files {
+			listed += f.Rows
+		}
+		require.EqualValues(t, 7, listed)
+	}
+}
+
+// TestStalledArchiveIsReported writes to a slice after each attempt. The archive counts as failing after
+// a while, until that slice is dropped.
+func TestStalledArchiveIsReported(t *testing.T) {
+	e := newEnv(t)
+	table := e.archivedTable()
+	failure := func() string {
+		require.NoError(t, e.service.Sweep(t.Context()))
+		_, failures, err := e.service.States(t.Context(), []*schema.Table{table})
+		require.NoError(t, err)
+		return failures[0]
+	}
+	e.prepare(table)
+	e.Insert(table, 1e6+2)
+	require.Empty(t, failure())
+	e.service.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
+	e.prepare(table)
+	e.Insert(table, 1e6+3)
+	require.Contains(t, failure(), "has waited")
+	require.NoError(t, e.expire(table))
+	require.Empty(t, failure())
 }

@@ -10,14 +10,16 @@
 //     Writers go on meanwhile.
 //  2. Confirm runs under the table's lock. It checks that the slices have no commit after the snapshot,
 //     and flags the piece as dropping. It does not touch the place.
-//  3. The caller marks the slices as expired in the metadata. That is the commit point.
+//  3. The caller marks the slices as expired in the metadata. That is the commit point. A piece has no more
+//     slices than one transaction of the metadata store can mark.
 //  4. Settle forgets the piece, whose files are then final. Only afterwards does the metadata forget the
 //     slices, and only then can a late row create one of them again. That row gets a piece of its own.
 //
 // A crash thus leaves no doubt. A flagged piece with expired slices is final. A pending piece without any
 // still has its rows in the table: the next Prepare uses it again if they are unchanged, and otherwise
-// abandons it and deletes its files before it writes new ones. Only Confirm takes a flag back, because
-// only the holder of the table's lock knows that nobody is between steps 2 and 3.
+// abandons it and deletes its files before it writes new ones. Only Withdraw takes a flag back, because
+// only the holder of the table's lock knows that nobody is between steps 2 and 3. It precedes every other
+// expiry of shards, and Confirm flags no piece with an expired shard, so nothing else looks like step 3.
 //
 // Every step is a compare-and-swap of the archive's record, so two nodes cannot both go on with a piece. An
 // advisory lock only spares them wasted work. No name is used twice, so a stalled node overwrites nothing.

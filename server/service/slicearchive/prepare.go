@@ -38,9 +38,6 @@ func (s *Service) Prepare(ctx context.Context, t *schema.Table, shards []schema.
 		return err
 	}
 	defer unlock()
-	if err := s.Settle(ctx, t.Storage()); err != nil {
-		return err
-	}
 	records, err := s.loadOwn(ctx)
 	if err != nil {
 		return err
@@ -94,7 +91,7 @@ func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shard
 		if starts = s.liveStarts(t, shards); len(starts) == 0 {
 			return nil
 		}
-		if current, err = currentPieces(ctx, tx, t, r.Pending, starts); err != nil {
+		if current, err = s.currentPieces(ctx, tx, t, r.Pending, shards, starts); err != nil {
 			return err
 		}
 		since := tx.Snapshot.ReadTS() - min(tx.Snapshot.ReadTS(), schema.Timestamp(recently.Milliseconds())<<schema.LogicalBits)
@@ -106,8 +103,17 @@ func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shard
 	if err := f.forgetIncomplete(ctx, current); err != nil {
 		return err
 	}
+	for _, p := range r.Pending {
+		// Nobody drops slices of a storage any more after a rewrite has replaced it.
+		if p.IsDropping && p.Storage != t.Storage() {
+			if err := s.Withdraw(ctx, p.Storage); err != nil {
+				return err
+			}
+		}
+	}
 	if err := s.update(ctx, r, func(r *record) error {
 		r.Pass = max(r.Pass, f.label.Pass+1)
+		r.watch(s.Clock(), starts)
 		r.abandon(s.Clock(), func(p piece) bool {
 			// A piece of other slices may be that of a drop_chunks which has yet to commit.
 			return !current[p.ID] && (p.Snapshot == 0 || p.Storage != t.Storage() || p.overlaps(starts[0], endOf(t, starts)))
@@ -123,7 +129,11 @@ func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shard
 	if err := s.deleteAbandoned(ctx, f, time.Time{}); err != nil {
 		return err
 	}
+	var batches [][]int64
 	for _, batch := range divide(t, starts, r.Pending, recent) {
+		batches = append(batches, s.fit(t, batch, shards)...)
+	}
+	for _, batch := range batches {
 		for len(batch) > 0 && len(r.Pending) < maxPending {
 			if batch, err = s.writePiece(ctx, f, t, batch); err != nil {
 				return err
@@ -131,6 +141,19 @@ func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shard
 		}
 	}
 	return nil
+}
+
+// fit divides some starts into lists whose shards expire at once, as those of a piece must.
+func (s *Service) fit(t *schema.Table, starts []int64, shards []schema.ShardID) [][]int64 {
+	if len(starts) == 1 || s.Cluster.View().ExpiresAtOnce(shardsIn(shards, starts[0], endOf(t, starts))) {
+		return [][]int64{starts}
+	}
+	half := len(starts) / 2
+	// A merged shard is better kept whole, because it can then be dropped instead of trimmed.
+	if merged := s.Cluster.View().Merged(t.Storage()).At(starts[half]); merged != nil && starts[0] < merged.Start {
+		half, _ = slices.BinarySearch(starts, merged.Start)
+	}
+	return append(s.fit(t, starts[:half], shards), s.fit(t, starts[half:], shards)...)
 }
 
 // renew returns the newest descriptor of t, or txn.ErrBusy if that has other slices or another archive.

@@ -40,8 +40,44 @@ type record struct {
 	Abandoned []abandoned `json:"abandoned,omitempty"`
 	// Failure is the error of the last Prepare, or "".
 	Failure string `json:"failure,omitempty"`
+	// Waiting is nil unless a Prepare has begun with a slice that is still there.
+	Waiting *waiting `json:"waiting,omitempty"`
 
 	modRev int64
+}
+
+// stallAfter is how long a slice may wait for its archive until that counts as failing. It allows for
+// several runs of the retention job.
+const stallAfter = time.Hour
+
+// waiting names the slice by which the progress of an archive is judged.
+type waiting struct {
+	Start int64     `json:"start"`
+	Since time.Time `json:"since"`
+}
+
+// watch chooses one of the sorted starts as Waiting, unless there is one.
+func (r *record) watch(now time.Time, starts []int64) {
+	if r.Waiting != nil {
+		return
+	}
+	r.Waiting = &waiting{Start: starts[0], Since: now}
+	// A slice that an earlier attempt has left is more likely to be stuck than the oldest.
+	for _, p := range r.Pending {
+		if left := p.within(starts); len(left) > 0 {
+			r.Waiting.Start = left[0]
+			return
+		}
+	}
+}
+
+// trouble returns why slices stay, or "".
+func (r *record) trouble(now time.Time) string {
+	if r.Failure == "" && r.Waiting != nil && now.Sub(r.Waiting.Since) > stallAfter {
+		return "a slice has waited for its archive since " + r.Waiting.Since.UTC().Format(time.RFC3339) +
+			"; stop writing to expired slices, or run VACUUM if the retention job runs out of time"
+	}
+	return r.Failure
 }
 
 // piece describes files whose rows may still be in the table.

@@ -132,7 +132,7 @@ func (s *Service) States(ctx context.Context, tables []*schema.Table) (folders, 
 	}
 	for _, t := range tables {
 		if r := recordOf(records, t.ID, t.Archive); r != nil {
-			folders, failures = append(folders, r.path()), append(failures, r.Failure)
+			folders, failures = append(folders, r.path()), append(failures, r.trouble(s.Clock()))
 		} else {
 			folders, failures = append(folders, ""), append(failures, unclaimed)
 		}

@@ -31,7 +31,7 @@ func (s *Service) Sweep(ctx context.Context) error {
 	}
 	records, err := s.loadOwn(ctx)
 	for _, r := range records {
-		if len(r.Pending)+len(r.Abandoned)+len(r.Failure) == 0 {
+		if len(r.Pending)+len(r.Abandoned)+len(r.Failure) == 0 && r.Waiting == nil {
 			continue
 		}
 		if failure := s.sweep(ctx, r); failure != nil && !errors.Is(failure, txn.ErrBusy) {
@@ -60,6 +60,9 @@ func (s *Service) sweep(ctx context.Context, r *record) error {
 		})
 		if len(due) == 0 {
 			r.Failure = ""
+		}
+		if r.Waiting != nil && !slices.Contains(due, r.Waiting.Start) {
+			r.Waiting = nil
 		}
 		r.Abandoned = slices.DeleteFunc(r.Abandoned, func(a abandoned) bool { return !isUsed && now.Sub(a.Since) > giveUpAfter })
 		return nil
