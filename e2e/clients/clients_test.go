@@ -25,9 +25,9 @@ import (
 )
 
 // psql runs a script and returns stdout and stderr as one.
-func psql(t *testing.T, s interface{ DSN() string }, script string, args ...string) string {
+func psql(t *testing.T, s interface{ DSN() string }, script string) string {
 	t.Helper()
-	cmd := fastitest.Command(t, "psql", append([]string{"-X", "-q", "-A", "-t", s.DSN()}, args...)...)
+	cmd := fastitest.Command(t, "psql", "-X", "-q", "-A", "-t", s.DSN())
 	cmd.Stdin = strings.NewReader(script)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)

@@ -113,7 +113,7 @@ func (c *chooser) mergedMembers(n *logical.Join, g goal) (_ plan, ok bool) {
 	if n.Kind != physical.Semi || len(n.On) != 1 || !isEquality(n.On[0]) || !g.isLimited() || len(g.keys) == 0 || !isLinear(n.Left) {
 		return plan{}, false
 	}
-	args := n.On[0].(expr.Call).Args
+	args := n.On[0].(expr.Call).Args //nolint:errcheck // isEquality has checked the type
 	x, member := args[0], args[1]
 	if !logical.Columns(n.Left).Covers(x) {
 		x, member = member, x

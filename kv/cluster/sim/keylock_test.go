@@ -17,14 +17,14 @@ import (
 // This file has the statements that lock a row by its key, and the scenarios for their rules.
 
 // begin begins a statement as package statement does.
-func (r *runner) begin(k byte, a action) error {
+func (r *runner) begin(a action) error {
 	if !r.byKey || a != write && a != scribble {
 		return r.x.Statement(r.ctx)
 	}
-	return r.beginByKey(k)
+	return r.beginByKey()
 }
 
-func (r *runner) beginByKey(k byte) error {
+func (r *runner) beginByKey() error {
 	b := r.node.up()
 	if b == nil {
 		return txn.ErrClosed
@@ -97,7 +97,7 @@ func (c troupe) missingRow() {
 	for i, n := range []*node{c.leader, c.follower} {
 		row, rival := byte(30+i), committed
 		c.transactAt(n, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-			err := r.beginByKey(row)
+			err := r.beginByKey()
 			if err == nil {
 				err = r.execute(row, readOne)
 			}

@@ -316,7 +316,7 @@ func (r *runner) statement(k byte, a action) error {
 		}
 	}
 	for restarts := 0; ; restarts++ {
-		err := r.begin(k, a)
+		err := r.begin(a)
 		if err == nil {
 			err = r.execute(k, a)
 		}

@@ -270,12 +270,12 @@ func (d *driver) write(t *turn, m *pb.Message) {
 func (d *driver) takeState(rd raft.Ready) {
 	g := d.g
 	if rd.HardState != nil {
-		g.term.Store(rd.HardState.GetTerm())
-		g.commit.Store(rd.HardState.GetCommit())
+		g.term.Store(rd.GetTerm())
+		g.commit.Store(rd.GetCommit())
 	}
 	if rd.SoftState != nil {
-		g.leaderID.Store(rd.SoftState.Lead)
-		d.leading = rd.SoftState.RaftState == raft.StateLeader
+		g.leaderID.Store(rd.Lead)
+		d.leading = rd.RaftState == raft.StateLeader
 	}
 	term := g.term.Load()
 	switch {
