@@ -39,6 +39,7 @@ func TestLeaseInTransaction(t *testing.T) {
 	streams := func() float64 { return c.Nodes[1].Metric(t, fastitest.Streams) }
 
 	require.Equal(t, "1 2", picked(gateway, pick)) // the gateway learns who leads
+	gateway.run("SET fasti.forward = always") // or the first run of a function would stay at the gateway
 	gateway.run("BEGIN")
 	before := streams()
 	require.Equal(t, "1 2", picked(gateway, pick))
@@ -52,7 +53,7 @@ func TestLeaseInTransaction(t *testing.T) {
 	gateway.run("ROLLBACK TO s")
 	require.Equal(t, "3 4", picked(leader, pick))
 
-	// The leader would not see these changes, so the gateway searches itself.
+	// The search sees the changes of its own transaction.
 	gateway.run("DELETE FROM work WHERE id = 1; INSERT INTO work VALUES (0, '2000-01-01')")
 	require.Equal(t, "0 2", picked(gateway, pick))
 	gateway.run("COMMIT")

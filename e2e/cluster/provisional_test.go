@@ -118,20 +118,20 @@ func testEmptyTable(t *testing.T, c *fastitest.Cluster) {
 		pauser.run("CREATE TABLE pauses%d (id int PRIMARY KEY)", i)
 		lease := fmt.Sprintf(`UPDATE letters SET tries = tries + 1 WHERE id = 1
 			AND NOT EXISTS (SELECT FROM pauses%d FOR UPDATE SKIP LOCKED) RETURNING tries`, i)
-		delegated := func() (sum float64) {
+		forwarded := func() (sum float64) {
 			for _, n := range c.Nodes {
 				sum += n.Metric(t, "fasti_forwarded_statements_total")
 			}
 			return sum
 		}
-		before := delegated()
+		before := forwarded()
 		for range 5 {
 			for _, x := range s {
 				tries++
 				require.Equal(t, fmt.Sprint(tries), x.run("%s", lease))
 			}
 		}
-		require.Greater(t, delegated(), before, "no lease has run on its leader")
+		require.Greater(t, forwarded(), before, "no lease has run on its leader")
 		pauser.run("INSERT INTO pauses%d VALUES (1)", i)
 		for _, x := range s {
 			require.Empty(t, x.run("%s", lease))

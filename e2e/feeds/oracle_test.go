@@ -196,7 +196,7 @@ func restartStatements(w *twins) {
 	}
 }
 
-// runShortStatements repeats the prepared statements of a queue, which a node delegates to the leader of their group.
+// runShortStatements repeats the prepared statements of a queue, which a node forwards to the leader of their group.
 func runShortStatements(w *twins) {
 	statements := []string{
 		"INSERT INTO %s VALUES ($1::int, 0, 'new'), ($1 + 100, 0, 'new')",

@@ -1,5 +1,11 @@
 package txn
 
+import (
+	"cmp"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
 // Readers of an outbox wait at a gap in serial IDs until all transactions of their snapshot have ended. So a
 // snapshot must list every open writer, but an XID costs a call to the oracle. A writer gets a placeholder instead:
 // a number that is not above any later snapshot, and that other writers may share. SQL never learns
@@ -8,13 +14,14 @@ package txn
 // maxPlaceholders bounds the committed placeholders that a node remembers for older snapshots.
 const maxPlaceholders = 4096
 
-// NewPlaceholder lists a transaction that is about to write. It makes no remote call.
-func (db *DB) NewPlaceholder() *XID {
+// NewPlaceholder lists a transaction that is about to write. It makes no remote call. listedAs is the number
+// under which another node lists the same transaction, or 0. With that number, a snapshot counts it once.
+func (db *DB) NewPlaceholder(listedAs uint64) *XID {
 	l, lastRead := &db.xids, db.readers.last()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// A writer must not hold back the readers whose snapshots came before it.
-	x := &XID{db: db, id: SpacedXID(max(lastRead, l.described+1))}
+	x := &XID{db: db, id: cmp.Or(schema.Timestamp(listedAs), SpacedXID(max(lastRead, l.described+1)))}
 	l.add(x)
 	return x
 }

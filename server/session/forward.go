@@ -132,7 +132,7 @@ func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardabl
 	r := s.runner
 	data := wire.Writer{B: make([]byte, 0, 512+len(p.statement.Text))}
 	data.Bytes(r.Forwarder.WorkerIdentity())
-	r.Forwarder.WriteOrigin(&data)
+	r.Forwarder.WriteOrigin(&data, f.Plan)
 	writeRequest(&data, r.Backend.State().Query, p, f.Plan, w.IsSimple())
 	if len(data.B) > maxForwardedBytes {
 		return txn.ErrNotForwarded

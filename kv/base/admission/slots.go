@@ -54,7 +54,7 @@ type slots struct {
 	// fastest estimates how long a lease keeps its slot without load. It is 0 until one has waited for another node.
 	fastest time.Duration
 	holders []*slotClaim // oldest first
-	// The lanes have at most one entry for each session and each delegated statement.
+	// The lanes have at most one entry for each session and each forwarded statement.
 	lanes   [lanes][]*slotClaim
 	kinds   map[uint64]int // counts the waiters outside underwayLane
 	grants  uint

@@ -93,8 +93,8 @@ func (r *Reader) databaseRows(e *emitter) error {
 // lockedPassword returns the rolpassword of a role whose password was cleared. That is NULL, as in PostgreSQL. But
 // pg_dumpall would then write a role that never had one, and that trusts local clients. PASSWORD ” locks it again.
 func (r *Reader) lockedPassword() any {
-	if setting := r.q.Session.Setting; setting != nil {
-		if name, _ := setting("application_name"); name == "pg_dumpall" {
+	if r.q != nil && r.q.Session.Setting != nil { // a reader that only looks names up has no query
+		if name, _ := r.q.Session.Setting("application_name"); name == "pg_dumpall" {
 			return ""
 		}
 	}

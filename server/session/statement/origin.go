@@ -84,13 +84,14 @@ func (fw *Forwarder) mayLend() bool {
 	return r.Tx.Txn().Loans.MayLend()
 }
 
+func (p *Plan) mayWrite() bool { return p.Writes || p.Routines || p.Procedure != nil }
+
 // NewJob returns the job for a plan from Plan, without its group and its data. If the statement belongs
 // to an open transaction, ReadEffects must follow its success.
 func (fw *Forwarder) NewJob(ctx context.Context, p *Plan) (job txn.Job, err error) {
 	r := fw.runner
-	mayWrite := p.Writes || p.Routines || p.Procedure != nil
-	// A snapshot has to list the transaction before it takes a serial ID, even if the worker leaves that ID to this node.
-	if r.Tx.noteWriter(mayWrite); r.Tx.alone {
+	mayWrite := p.mayWrite()
+	if r.Tx.alone {
 		return txn.Job{MayWrite: mayWrite}, nil
 	}
 	err = r.lockTargets(ctx, p) // the worker would not wait for these
@@ -114,8 +115,8 @@ func (fw *Forwarder) WorkerIdentity() []byte {
 	return fw.identity
 }
 
-// WriteOrigin appends what a worker must know of this session besides its WorkerIdentity.
-func (fw *Forwarder) WriteOrigin(w *wire.Writer) {
+// WriteOrigin appends what a worker must know of this session besides its WorkerIdentity, in order to run p.
+func (fw *Forwarder) WriteOrigin(w *wire.Writer, p *Plan) {
 	r := fw.runner
 	w.Uint(uint64(r.pid))
 	w.Int(r.Engine.Clock().UnixNano())
@@ -125,6 +126,9 @@ func (fw *Forwarder) WriteOrigin(w *wire.Writer) {
 		encoded, _ := end.AppendBinary(buffer[:0]) // it never fails
 		w.Bytes(encoded)
 	}
+	// A snapshot has to list the transaction before it takes a serial ID, even if the worker leaves that ID to this node.
+	r.Tx.noteWriter(p.mayWrite())
+	w.Uint(r.Tx.listedNumber())
 	r.Sequences.Export(w)
 	// The worker begins and commits an autocommit transaction itself, so the rest concerns only a lent one.
 	if r.Tx.alone {

@@ -1,6 +1,7 @@
 package statement
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -58,8 +59,18 @@ func (tx *Transaction) noteWriter(writes bool) {
 	tx.xids.mu.Lock()
 	defer tx.xids.mu.Unlock()
 	if tx.xids.isInFirstWrite = writes && tx.xids.xid == nil && tx.xids.placeholder == nil; tx.xids.isInFirstWrite {
-		tx.xids.placeholder = tx.runner.Engine.DB.NewPlaceholder()
+		tx.xids.placeholder = tx.runner.Engine.DB.NewPlaceholder(tx.listedAs)
 	}
+}
+
+// listedNumber returns the number under which snapshots list the transaction, or 0.
+func (tx *Transaction) listedNumber() uint64 {
+	tx.xids.mu.Lock()
+	defer tx.xids.mu.Unlock()
+	if x := cmp.Or(tx.xids.xid, tx.xids.placeholder); x != nil {
+		return x.ID()
+	}
+	return 0
 }
 
 // forgetIdleWriter follows a client's statement that might have written. If the transaction has still neither written nor
