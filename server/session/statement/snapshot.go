@@ -25,6 +25,8 @@ type xidState struct {
 	// placeholder lists a transaction that has written without an ID. isInFirstWrite is set until the next plan opens.
 	placeholder    *txn.XID
 	isInFirstWrite bool
+	// listedAs is the number under which the origin lists a worker's transaction, or 0. It outlasts a retry.
+	listedAs uint64
 	// described is the last snapshot that DescribeSnapshot was given, and description its result.
 	described   txn.StatementSnapshot
 	description vector.Datum
@@ -59,7 +61,7 @@ func (tx *Transaction) noteWriter(writes bool) {
 	tx.xids.mu.Lock()
 	defer tx.xids.mu.Unlock()
 	if tx.xids.isInFirstWrite = writes && tx.xids.xid == nil && tx.xids.placeholder == nil; tx.xids.isInFirstWrite {
-		tx.xids.placeholder = tx.runner.Engine.DB.NewPlaceholder(tx.listedAs)
+		tx.xids.placeholder = tx.runner.Engine.DB.NewPlaceholder(tx.xids.listedAs)
 	}
 }
 

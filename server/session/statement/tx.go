@@ -65,8 +65,6 @@ type txState struct {
 	validated []schema.TableID
 	// lentXID is the ID that the origin has assigned to a transaction that a worker has borrowed, or 0.
 	lentXID uint64
-	// listedAs is the number under which the origin lists a worker's transaction, or 0.
-	listedAs uint64
 	// usesSequence means that it has called nextval or setval.
 	usesSequence bool
 	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.

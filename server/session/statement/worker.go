@@ -96,7 +96,7 @@ func (wk *Worker) readOrigin(in *wire.Reader, isLent bool) {
 			in.Fail("invalid address")
 		}
 	}
-	r.Tx.listedAs = in.Uint()
+	r.Tx.xids.listedAs = in.Uint()
 	if r.Sequences.Import(in); !isLent {
 		return
 	}
