@@ -51,10 +51,10 @@ func Check(t testing.TB, dsn string, options Options) (problems []string) {
 	if err != nil {
 		return []string{"original: " + err.Error()}
 	}
-	try := func(name string, m method, copyTo func(target string) []string) {
+	try := func(name string, m method, copyTo func(target string) (notes string, failures []string)) {
 		node := fastitest.Start(t, "--in-memory")
 		defer node.Kill()
-		found := copyTo(node.DSN())
+		notes, found := copyTo(node.DSN())
 		// A backup that failed has restored nothing, whereas psql continues after an error.
 		if len(found) == 0 || m == dump {
 			if copied, err := readFacts(ctx, node.DSN(), options); err != nil {
@@ -66,22 +66,18 @@ func Check(t testing.TB, dsn string, options Options) (problems []string) {
 				options.Use(node)
 			}
 		}
+		if strings.Contains(notes, "retention_paused") { // the retention would have dropped restored rows
+			found = slices.DeleteFunc(found, pausedRetention.MatchString)
+		}
 		for _, problem := range found {
 			problems = append(problems, name+": "+problem)
 		}
 	}
 	if !options.SkipBackup {
-		var notes string
-		try("backup", backup, func(target string) (failures []string) {
-			notes, failures = copyByBackup(t, dsn, target)
-			return failures
-		})
-		if strings.Contains(notes, "retention_paused") { // the retention would have dropped restored rows
-			problems = slices.DeleteFunc(problems, pausedRetention.MatchString)
-		}
+		try("backup", backup, func(target string) (string, []string) { return copyByBackup(t, dsn, target) })
 	}
 	if !options.SkipDump {
-		try("pg_dump", dump, func(target string) []string { return copyByDump(ctx, dsn, target) })
+		try("pg_dump", dump, func(target string) (string, []string) { return copyByDump(ctx, dsn, target) })
 	}
 	return problems
 }
@@ -110,26 +106,26 @@ func copyByBackup(t testing.TB, source, target string) (out string, problems []s
 var builtIn = regexp.MustCompile(`^(role|database) "(fasti|postgres)" already exists`)
 
 // copyByDump returns one problem for each statement that fails. It has the error, and the statement
-// after "STATEMENT:".
-func copyByDump(ctx context.Context, source, target string) (problems []string) {
+// after "STATEMENT:". notes has all messages of psql.
+func copyByDump(ctx context.Context, source, target string) (notes string, problems []string) {
 	var script, messages bytes.Buffer
 	cmd := exec.CommandContext(ctx, fastitest.PostgresProgram("pg_dumpall"), "--no-password", "--dbname", source)
 	cmd.Stdout, cmd.Stderr = &script, &messages
 	if err := cmd.Run(); err != nil {
-		return []string{fmt.Sprintf("pg_dumpall: %v: %s", err, &messages)}
+		return "", []string{fmt.Sprintf("pg_dumpall: %v: %s", err, &messages)}
 	}
 	messages.Reset()
 	cmd = exec.CommandContext(ctx, fastitest.PostgresProgram("psql"), "-Xq", "--no-password", "--echo-errors", target)
 	cmd.Stdin, cmd.Stderr = &script, &messages
 	if err := cmd.Run(); err != nil {
-		return []string{fmt.Sprintf("psql: %v: %s", err, &messages)}
+		return "", []string{fmt.Sprintf("psql: %v: %s", err, &messages)}
 	}
 	for _, message := range strings.Split(messages.String(), "ERROR:  ")[1:] {
 		if !builtIn.MatchString(message) {
 			problems = append(problems, strings.TrimSpace(message))
 		}
 	}
-	return problems
+	return messages.String(), problems
 }
 
 // Remember reads the definitions, privileges and rows of the server at dsn. It returns a function that lists

@@ -108,8 +108,13 @@ func (m *indexMeter) measure(ctx context.Context) Shares {
 		}
 	}
 	// As in Totals.Size, the files say nothing about rows that are in memory or that share their blocks.
+	var unflushed float64
+	for _, t := range m.group.OwnTables(m.table.Storage()) {
+		unflushed += float64(t.Unflushed)
+	}
+	isInMemory := rows.stored == 0 || unflushed > 0 && written <= inFiles+unflushed
 	pick := func(e extent) int64 {
-		if rows.stored == 0 || rowsInOwnBlocks <= shortRangeBytes && written < inFiles {
+		if isInMemory || rowsInOwnBlocks <= shortRangeBytes && written < inFiles {
 			return int64(e.written)
 		}
 		return int64(e.stored)
