@@ -39,7 +39,7 @@ func TestLeaseInTransaction(t *testing.T) {
 	streams := func() float64 { return c.Nodes[1].Metric(t, fastitest.Streams) }
 
 	require.Equal(t, "1 2", picked(gateway, pick)) // the gateway learns who leads
-	gateway.run("SET fasti.forward = always") // or the first run of a function would stay at the gateway
+	gateway.run("SET fasti.forward = always")      // or the first run of a function would stay at the gateway
 	gateway.run("BEGIN")
 	before := streams()
 	require.Equal(t, "1 2", picked(gateway, pick))
