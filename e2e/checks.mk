@@ -164,7 +164,7 @@ slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest fil
 	$(GO) test ./e2e/logictest -count 1 -run TestRecord -record
 
 .PHONY: sql-gateway
-sql-gateway: test-binary ## the logic and isolation tests and the client programs through a gateway of three data nodes; FORWARD=off keeps all statements on the gateway
+sql-gateway: deps test-binary ## the logic and isolation tests and the client programs through a gateway of three data nodes; FORWARD=off keeps all statements on the gateway
 	@$(COARSE_TIMERS) TEST_NODES=3 TEST_GATEWAY=only TEST_FORWARD=$(or $(FORWARD),always) $(GOTEST) -p 2 ./e2e/logictest ./e2e/isolation -run '^Test(Files|Isolation|Notify)$$'
 	@[ '$(FORWARD)' = off ] || { $(COARSE_TIMERS) TEST_NODES=3 TEST_GATEWAY=only $(GOTEST) ./e2e/clients -run '^Test(Applications|PythonDrivers|River|Pgbench|Pgx|LibPQ)$$'; }
 
