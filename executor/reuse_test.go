@@ -104,7 +104,11 @@ func TestOperatorsAreReusable(t *testing.T) {
 // such operators then give the same results again.
 func TestShortStatementsAreReusable(t *testing.T) {
 	d := &database{Mem: scantest.New(), tables: map[string]*schema.Table{}}
-	for _, sql := range []string{"CREATE TABLE jobs (id int PRIMARY KEY, lane int, note text)", "INSERT INTO jobs VALUES (1, 1, 'a'), (2, 1, 'b')"} {
+	for _, sql := range []string{
+		"CREATE TABLE jobs (id int PRIMARY KEY, lane int, note text)", "INSERT INTO jobs VALUES (1, 1, 'a'), (2, 1, 'b')",
+		"CREATE TABLE readings (ts timestamptz NOT NULL, device int, value float8)",
+		"INSERT INTO readings SELECT timestamptz '2026-01-01' + g * interval '5 minutes', g % 2, g % 7 FROM generate_series(1, 40) g",
+	} {
 		_, _, _, err := d.run(t, sql)
 		require.NoError(t, err)
 	}
@@ -116,6 +120,11 @@ func TestShortStatementsAreReusable(t *testing.T) {
 		"INSERT INTO jobs SELECT * FROM unnest('{20,21}'::int[], '{1,2}'::int[], '{x,y}'::text[])",
 		"SELECT * FROM (SELECT id, row_number() OVER (PARTITION BY lane ORDER BY id) AS place FROM jobs) j WHERE place = 1",
 		"SELECT id FROM jobs ORDER BY lane FETCH FIRST 1 ROW WITH TIES",
+		"SELECT date_bin('15 minutes', ts, '2000-01-01'), avg(value) FROM readings WHERE device = 1 GROUP BY 1 ORDER BY 1",
+		"SELECT date_trunc('hour', ts), max(value) FROM readings GROUP BY 1 ORDER BY 1 DESC LIMIT 2",
+		"SELECT array_agg(value ORDER BY ts), string_agg(DISTINCT value::text, ',') FROM readings WHERE device = 1",
+		"SELECT device, count(DISTINCT value), mode() WITHIN GROUP (ORDER BY value) FROM readings GROUP BY 1",
+		"SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY value), percentile_disc(0.9) WITHIN GROUP (ORDER BY value) FROM readings",
 	} {
 		parsed, err := parse.Parse(sql, parse.Options{})
 		require.NoError(t, err)

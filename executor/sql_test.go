@@ -108,14 +108,16 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 		var again [][]vector.Datum
 		affected := executor.RowsAffected(root)
 		d.Rollback(mark)
+		for i := range d.Decoded {
+			defer d.Decoded[i].Store(d.Decoded[i].Load()) // tests count the work of one run
+		}
 		require.NoError(t, executor.Run(q, root, func(b *vector.Batch) error {
 			again = append(again, vectortest.Rows(b)...)
 			return nil
 		}), sql)
 		if !strings.Contains(sql, "random") {
 			require.Equal(t, affected, executor.RowsAffected(root), "%s, when its operators run again", sql)
-			// The rows are compared as text, in which NaN equals itself.
-			require.Equal(t, fmt.Sprintf("%#v", rows), fmt.Sprintf("%#v", again), "%s, when its operators run again", sql)
+			require.Equal(t, d.dump(sql, rows), d.dump(sql, again), "%s, when its operators run again", sql)
 		}
 	}
 	q.Close()
@@ -126,6 +128,18 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 	}
 	require.Zero(t, d.Open.Load(), "scans left open by %s", sql)
 	return rows, p, executor.RowsAffected(root), err
+}
+
+// dump prints rows as text, in which NaN equals itself. Several workers return them in any order.
+func (d *database) dump(sql string, rows [][]vector.Datum) string {
+	lines := make([]string, len(rows))
+	for i, row := range rows {
+		lines[i] = fmt.Sprintf("%#v", row)
+	}
+	if d.options.Workers == 1 {
+		return strings.Join(lines, "\n")
+	}
+	return sorted(sql, lines)
 }
 
 // text runs a statement and prints what a client would see.

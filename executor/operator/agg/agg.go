@@ -157,10 +157,6 @@ type call struct {
 
 // newCall returns the call of g, after some earlier calls. mode and gives are as in Aggregate.
 func newCall(g physical.Agg, in []types.Type, mode, gives physical.AggMode, earlier []*call) (*call, error) {
-	ts := make([]types.Type, len(g.Args))
-	for i, e := range g.Args {
-		ts[i] = e.Type()
-	}
 	all := inputs(g)
 	c := &call{agg: g, kind: vector.KindOf(g.T), args: len(all), collects: g.CollectsValues()}
 	if g.NeedsAllRows() {
@@ -171,10 +167,7 @@ func newCall(g physical.Agg, in []types.Type, mode, gives physical.AggMode, earl
 			c.inputs = append(c.inputs, e.Type())
 		}
 	}
-	if g.Distinct {
-		c.seen, c.dense = newSeen(ts), newDenseSeen(g)
-	}
-	err := c.chooseState(gives, earlier)
+	err := c.begin(gives, earlier)
 	if err != nil || mode == physical.Final || c.follows {
 		return c, err
 	}
@@ -188,8 +181,12 @@ func newCall(g physical.Agg, in []types.Type, mode, gives physical.AggMode, earl
 	return c, err
 }
 
-// chooseState gives a new call its state.
-func (c *call) chooseState(gives physical.AggMode, earlier []*call) error {
+// begin gives a call all that one run changes: its state, and the values that DISTINCT has seen.
+func (c *call) begin(gives physical.AggMode, earlier []*call) error {
+	c.cache, c.unpacker = arguments{}, nil
+	if c.agg.Distinct {
+		c.seen, c.dense = newSeen(c.inputs[:len(c.agg.Args)]), newDenseSeen(c.agg)
+	}
 	leader := slices.IndexFunc(earlier, func(e *call) bool { return c.collects && sharesValues(e.agg, c.agg) })
 	switch c.follows = leader >= 0; {
 	case c.collects && gives == physical.Partial:

@@ -185,16 +185,29 @@ func unpack(v *vector.Vector, from, to int) int {
 // unpacker turns the partial states of a collected back into rows.
 type unpacker struct {
 	values column
-	gids   [vector.MaxRows]uint32
+	gids   []uint32
+}
+
+// makeRoom makes u large enough for one batch of the values in some partial states.
+func (u *unpacker) makeRoom(kind vector.Kind, states *vector.Vector, sel []uint16) {
+	const leastBytes = 4 // of one value
+	rows := 0
+	for _, r := range sel {
+		rows += int(states.Spans[r].Len) / leastBytes
+	}
+	if rows = min(max(rows, 1), vector.MaxRows); rows > len(u.gids) {
+		u.gids = make([]uint32, min(2*rows, vector.MaxRows))
+		u.values.reset(kind, len(u.gids))
+	}
 }
 
 // mergeValues adds the values in the selected partial states to a call, as if they were its input rows.
 func (c *call) mergeValues(gids []uint32, states *vector.Vector, sel []uint16) error {
 	if c.unpacker == nil {
 		c.unpacker = new(unpacker)
-		c.unpacker.values.reset(vector.KindOf(c.inputs[0]), vector.MaxRows)
 	}
-	v, groups := &c.unpacker.values.v, c.unpacker.gids[:]
+	c.unpacker.makeRoom(vector.KindOf(c.inputs[0]), states, sel)
+	v, groups := &c.unpacker.values.v, c.unpacker.gids
 	if v.Len, v.Arena = 0, states.Arena; gids == nil {
 		groups = nil
 	}

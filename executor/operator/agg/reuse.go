@@ -13,21 +13,19 @@ import (
 // Reusable implements op.Reusable.
 func (a *Aggregate) Reusable() bool { return a.isReusable && op.CanReuse(a.input) }
 
-// rewind prepares the next run and reports true, if the last one had few rows and only plain calls.
+// rewind prepares the next run and reports true, if the last one had few rows and needed no files.
 func (a *Aggregate) rewind() bool {
 	keepsText := func(p *compute.Program) bool { return p != nil && p.Text() > op.ReusedBytes }
-	isSpecial := func(c *call) bool {
-		return c.agg.NeedsAllRows() || c.collects || c.quantile != nil || c.sorted != nil || keepsText(c.filter) || keepsText(c.own)
-	}
+	keepsMuch := func(c *call) bool { return c.hasFiles() || keepsText(c.filter) || keepsText(c.own) }
 	a.isReusable = false
-	if a.isSpent || a.groups > op.ReusedRows || a.widest > op.ReusedRows || a.frozen != nil || a.bypass != nil || a.expected > 0 ||
-		keepsText(a.exprs) || slices.ContainsFunc(a.calls, isSpecial) ||
+	if a.isSpent || a.groups > op.ReusedRows || a.widest > op.ReusedRows || a.frozen != nil || a.bypass != nil || a.expected > 0 || a.spilled > 0 ||
+		keepsText(a.exprs) || slices.ContainsFunc(a.calls, keepsMuch) ||
 		slices.ContainsFunc(a.cols, func(c column) bool { return cap(c.v.Arena) > op.ReusedBytes }) {
 		a.isSpent = true
 		return false
 	}
-	for _, c := range a.calls {
-		if c.cache = (arguments{}); c.renew() != nil {
+	for i, c := range a.calls {
+		if c.begin(a.gives, a.calls[:i]) != nil {
 			a.isSpent = true
 			return false
 		}

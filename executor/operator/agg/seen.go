@@ -35,7 +35,7 @@ const (
 )
 
 func newSeen(ts []types.Type) *seen {
-	return &seen{keys: make([]*vector.Vector, len(ts)), values: hash.New(ts), ids: make([]uint32, vector.MaxRows), width: 64}
+	return &seen{keys: make([]*vector.Vector, len(ts)), values: hash.New(ts), width: 64}
 }
 
 // watch makes s ask check, as hash.Table does.
@@ -60,6 +60,7 @@ func (s *seen) sieve(gids []uint32, args, flat []*vector.Vector, rows vector.Row
 			s.keys[i] = args[i] // each value is looked up once
 		}
 	}
+	s.ids = grow(s.ids, rows.N)
 	if err := s.values.Map(s.ids, s.keys, rows); err != nil {
 		return nil, err
 	}

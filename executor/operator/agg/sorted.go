@@ -231,7 +231,7 @@ func (s *sorted) finish() error {
 		return nil
 	}
 	s.inner.resize(s.groups)
-	gids := make([]uint32, vector.MaxRows)
+	gids := make([]uint32, min(n, vector.MaxRows))
 	var w vector.Window
 	var args arguments
 	for from := 0; from < n; from += vector.MaxRows {

@@ -97,6 +97,11 @@ func (a *Aggregate) shed() error {
 	return nil
 }
 
+// hasFiles reports whether closeFiles has anything to do for c.
+func (c *call) hasFiles() bool {
+	return c.pending != nil || c.sorted != nil && c.sorted.outside.file != nil || c.quantile != nil && c.quantile.outside.file != nil
+}
+
 // closeFiles closes the files of the calls.
 func (a *Aggregate) closeFiles() error {
 	var err error

@@ -255,8 +255,11 @@ func (g *Gather) Next() (*vector.Batch, error) {
 	return b.rows.Batch(), nil
 }
 
-// Reusable reports whether one worker has done all, and its operators are.
-func (g *Gather) Reusable() bool { return g.queue == nil && op.CanReuse(g.first) }
+// Reusable reports whether no worker was interrupted, and the operators of the first are reusable. Only those are
+// kept, so that a plan holds as much between its runs however many workers it had.
+func (g *Gather) Reusable() bool {
+	return g.queue == nil && g.err == nil && g.bug == nil && op.CanReuse(g.first)
+}
 
 // Close stops the workers, waits for them, and releases what they shared.
 func (g *Gather) Close() error {
@@ -268,6 +271,7 @@ func (g *Gather) Close() error {
 		for _, p := range g.all {
 			p.account.Close()
 		}
+		g.workers, g.cancel, g.queue, g.spare, g.out, g.all = nil, nil, nil, nil, nil, nil
 	} else {
 		err = g.first.Close()
 	}

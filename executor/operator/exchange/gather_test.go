@@ -208,3 +208,51 @@ func TestGatherChargesBatches(t *testing.T) {
 
 	optest.Cancel(t, 8, make)
 }
+
+// rerun is a chain whose workers return nothing, or an error, and can run again.
+type rerun struct {
+	made, opened int
+	fail         error
+}
+
+func (c *rerun) Open(*op.Context) (int, error) { return 3, nil }
+func (c *rerun) Close() error                  { return nil }
+
+func (c *rerun) Make() (op.Operator, error) {
+	c.made++
+	return &rerunWorker{chain: c, isFirst: c.made == 1}, nil
+}
+
+type rerunWorker struct {
+	chain   *rerun
+	isFirst bool
+}
+
+func (w *rerunWorker) Open(*op.Context) error {
+	if w.isFirst {
+		w.chain.opened++
+	}
+	return nil
+}
+
+func (w *rerunWorker) Next() (*vector.Batch, error) { return nil, w.chain.fail }
+func (w *rerunWorker) Close() error                 { return nil }
+func (w *rerunWorker) Reusable() bool               { return true }
+
+// A Gather keeps the operators of its first worker for the next run, unless a worker has failed.
+func TestGatherRunsAgain(t *testing.T) {
+	c := new(rerun)
+	first, err := c.Make()
+	require.NoError(t, err)
+	g := exchange.New(c, first)
+	for run := 1; run <= 3; run++ {
+		_, err := optest.Drain(optest.Context(t, op.Options{Workers: 3}), g)
+		require.NoError(t, err)
+		require.True(t, g.Reusable())
+		require.Equal(t, rerun{made: 1 + 2*run, opened: run}, *c)
+	}
+	c.fail = errors.New("a failure")
+	_, err = optest.Drain(optest.Context(t, op.Options{Workers: 3}), g)
+	require.ErrorIs(t, err, c.fail)
+	require.False(t, g.Reusable())
+}

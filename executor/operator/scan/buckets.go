@@ -53,6 +53,9 @@ func newBucketCounter(n *physical.Scan, in []types.Type) (*bucketCounter, error)
 	return c, err
 }
 
+// reset forgets the buckets of an earlier run.
+func (c *bucketCounter) reset() { c.first, c.refined, c.slice = c.first[:0], 0, 0 }
+
 // count notes the buckets of a batch that s gives. Once there are enough buckets, it drops the rows of
 // b that are later than all of them, because each might become a group that is never needed.
 func (c *bucketCounter) count(s *Scan, b *vector.Batch) error {

@@ -411,6 +411,9 @@ func (s *Scan) Open(q *op.Context) error {
 	if s.firsts != nil {
 		s.firsts.open(q)
 	}
+	if s.buckets != nil {
+		s.buckets.reset()
+	}
 	if err := s.source.Open(q); err != nil {
 		return err
 	}
@@ -767,7 +770,7 @@ func (s *Scan) Reusable() bool {
 	few := s.widestGiven <= op.ReusedRows || 8*s.widestGiven*len(s.own) <= op.ReusedBytes
 	// Only the filter's columns are decoded for the rows that do not pass.
 	few = few && (s.widest == s.widestGiven || 8*s.widest*len(s.whole.first) <= op.ReusedRowBytes)
-	return few && s.coarse == nil && s.buckets == nil && s.source.sample == nil
+	return few && s.source.sample == nil && (s.buckets == nil || cap(s.buckets.first) <= op.ReusedRows)
 }
 
 // Close closes the reader, and the source when it is owned.
