@@ -92,8 +92,12 @@ func deviceWorkloads(t *testing.T) (list []deviceWorkload) {
 		vary("insert+lateral", "", insert, "SELECT r.value FROM generate_series(@n::int, @n + 4) g, LATERAL (SELECT value FROM "+table+
 			" WHERE device = "+deviceID(t, "g")+" ORDER BY ts DESC LIMIT 1) r")
 		vary("correction", "", "UPDATE "+table+" SET value = 2 WHERE device = "+id+" AND ts = (SELECT max(ts)"+from+")")
+		recent := from + " AND ts > now() - interval '3 hours'"
+		vary("insert+distinct", "", insert, "SELECT count(DISTINCT value), array_agg(value ORDER BY ts)"+recent)
 		if table == "keyed" {
-			vary("upsert", "", "INSERT INTO keyed VALUES (date_trunc('second', now()), "+id+", 1) ON CONFLICT (device, ts) DO UPDATE SET value = keyed.value + 1")
+			upsert := "INSERT INTO keyed VALUES (date_trunc('second', now()), " + id + ", 1) ON CONFLICT (device, ts) DO UPDATE SET value = keyed.value + 1"
+			vary("upsert", "", upsert)
+			vary("upsert+chart", "", upsert, "SELECT date_bin('15 minutes', ts, '2000-01-01'), avg(value)"+recent+" GROUP BY 1 ORDER BY 1")
 		}
 		vary("trigger", fmt.Sprintf(`CREATE FUNCTION %[1]s_sum() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 				NEW.value := NEW.value + coalesce((SELECT value FROM %[1]s WHERE device = NEW.device ORDER BY ts DESC LIMIT 1), 0);
