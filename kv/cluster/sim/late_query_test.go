@@ -31,7 +31,7 @@ func (c troupe) lateQuery() {
 	require.NoError(c.t, err)
 
 	for _, row := range []byte{2, 4} { // both are confirmed while the site works
-		c = c.newTroupe()
+		c = c.newTroupeBesideManager()
 		answer, resume := make(chan outcomeOf, 1), make(chan struct{})
 		ended := c.transactAt(c.heir, txn.ReadCommitted, false, func(r *runner) (fate, error) {
 			require.NoError(c.t, r.statement(1, write))

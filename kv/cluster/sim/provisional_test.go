@@ -246,6 +246,19 @@ func (w *world) newTroupe() troupe {
 	return troupe{}
 }
 
+// newTroupeBesideManager is newTroupe with a leader and a follower whose metadata can lag. That of the manager cannot.
+func (w *world) newTroupeBesideManager() troupe {
+	for {
+		c := w.newTroupe()
+		if c.leader.up().leads(schema.SystemGroup) == nil && c.follower.up().leads(schema.SystemGroup) == nil {
+			return c
+		}
+		replicas, _ := c.members(schema.SystemGroup)
+		other := slices.IndexFunc(replicas, func(m led) bool { return m.id != c.leader.id && m.id != c.follower.id })
+		require.NoError(c.t, replicas[0].Transfer(c.t.Context(), replicas[other].Replica()))
+	}
+}
+
 // isUndisturbed reports whether the leader still leads. The balancer may move it at any time, and a
 // scenario then expects nothing but a correct history.
 func (c troupe) isUndisturbed() bool {
@@ -468,12 +481,7 @@ func (c troupe) firstShard() {
 		by.users.Done()
 		require.NoError(c.t, err)
 		c.otherTable.Store(empty)
-		// The manager hears of the shards that it creates, so it must be neither the coordinator nor the site.
-		for c = c.newTroupe(); c.leader.up().leads(schema.SystemGroup) != nil || c.follower.up().leads(schema.SystemGroup) != nil; c = c.newTroupe() {
-			replicas, _ := c.members(schema.SystemGroup)
-			other := slices.IndexFunc(replicas, func(m led) bool { return m.id != c.leader.id && m.id != c.follower.id })
-			require.NoError(c.t, replicas[0].Transfer(c.t.Context(), replicas[other].Replica()))
-		}
+		c = c.newTroupeBesideManager()
 		n := c.leader
 		if s.isForwarded {
 			n = c.follower
