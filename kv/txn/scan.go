@@ -12,7 +12,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file has the transaction's side of reading. The scans themselves are in kv/internal. The
+// This file has the transaction's side of reading. The scans themselves are in internal and kv/scan. The
 // methods here record the reads of serializable transactions and mark statements for a restart, so
 // that no way of reading can forget either.
 

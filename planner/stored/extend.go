@@ -11,7 +11,7 @@ import (
 )
 
 // Extend returns the analyzed SELECT of a view with one more output column, as a query that can define the
-// view anew. The expression e uses the present names of tables and columns, and has no subquery. Extend changes u.Tree.
+// view again. The expression e uses the present names of tables and columns, and has no subquery. Extend changes u.Tree.
 func (u *Uses) Extend(view *catalog.View, e ast.Expr, name string) (*ast.Select, error) {
 	q, ok := u.Tree.Statements[0].(*ast.Select)
 	if !ok {

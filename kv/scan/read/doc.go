@@ -5,12 +5,12 @@
 // On the node that stores the rows, a scan is divided into Units, and a Source reads them. Each way
 // of reading is one Source.
 //
-// Package txn opens scans. The implementations are in kv/internal/reading: localscan, colscan and remotescan.
+// Package txn opens scans. The implementations are kv/scan/colscan, and localscan and remotescan in kv/txn/internal.
 //
 // # Sources
 //
 // A scan first leaves out the shards that its times and keys exclude. It then reads from these
-// sources, whose files are in kv/internal/reading:
+// sources:
 //
 //   - Another node (remotescan/scan.go): that node leads the shard's group. It chooses among the
 //     sources below.

@@ -124,7 +124,7 @@ func (r *Runner) confirmClaims(ctx context.Context) error {
 }
 
 // renewDescriptor waits for the writers of a table, and stores its descriptor again. All nodes then read its frozen
-// buckets anew before they admit another row.
+// buckets again before they admit another row.
 func (r *Runner) renewDescriptor(ctx context.Context, t *schema.Table) error {
 	r.Tx.CatalogTx()
 	if err := r.Tx.Txn().ChangeTableYielding(ctx, t.Storage(), tablelock.Redefine); err != nil {
