@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -56,6 +55,14 @@ type participant struct {
 func (p *participant) finish() (err error) {
 	p.staged, p.rest, err = p.list.Finish()
 	return err
+}
+
+func groupsOf(parts []participant) []*route.Group {
+	groups := make([]*route.Group, len(parts))
+	for i, p := range parts {
+		groups[i] = p.list.Group
+	}
+	return groups
 }
 
 // Commit makes the writes visible, all at once, and durable. After it, whatever it
@@ -124,6 +131,11 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	}
 	if !onePhase {
 		local = localCommit{}
+		// The anchor can run only one check, and a booked timestamp says nothing about the oracle's present term.
+		hasPlainDecision := publish == nil && reads == nil && t.Committer.references == nil && !slices.ContainsFunc(parts, t.db.isLarge)
+		if t.Reliance != nil && len(parts) > 0 && hasPlainDecision {
+			local = t.Committer.newLocalTwoPhase(groupsOf(parts))
+		}
 	}
 	if err = t.provisional.beforeCommit(ctx, parts, onePhase); err == nil {
 		err = local.takeOver(t.Reliance)
@@ -148,11 +160,12 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx) // there is nothing that could fail to commit
 		return nil
 	case onePhase:
-		if err = t.Committer.commitOne(ctx, parts[0], &local); err != nil {
-			local.giveBack(t.Reliance)
-		}
+		err = t.Committer.commitOne(ctx, parts[0], &local)
 	default:
-		err = t.Committer.commitTwo(ctx, parts, held, reads, publish)
+		err = t.Committer.commitTwo(ctx, parts, held, reads, &local, publish)
+	}
+	if err != nil {
+		local.giveBack(t.Reliance)
 	}
 	err = t.provisional.afterCommit(ctx, t.Committer.explainDuplicate(ctx, err))
 	if errors.Is(err, ErrUnknown) {
@@ -343,12 +356,11 @@ func (cm *Committer) releaseOthers(ctx context.Context, p participant, committed
 // commitTwo commits a transaction of several groups: all promise, then the anchor
 // decides, then all carry it out, which nobody waits for. With publish, that decides.
 // reads, unless nil, is validated at the commit timestamp.
-func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *readset.Validator, publish func(ctx context.Context, with With) error) error {
+func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *readset.Validator, local *localCommit, publish func(ctx context.Context, with With) error) error {
 	t := cm.txn
-	ids := make([]schema.GroupID, len(parts))
-	groups := make([]*route.Group, len(parts))
-	for i, p := range parts {
-		ids[i], groups[i] = p.list.Group.ID(), p.list.Group
+	groups, ids := groupsOf(parts), make([]schema.GroupID, len(parts))
+	for i, g := range groups {
+		ids[i] = g.ID()
 	}
 	// Groups of which savepoints have taken back all writes only have to forget.
 	var others []*route.Group
@@ -363,7 +375,7 @@ func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []
 	isScheduled := publish == nil && reads == nil && cm.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge)
 	attempt, err := cm.attempt(ctx, anchor)
 	if err == nil {
-		err = cm.prepare(ctx, parts, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)
+		held, err = cm.prepare(ctx, parts, groups, held, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)
 	}
 	var scheduled *scheduledCommit
 	if err == nil && isScheduled {
@@ -384,10 +396,13 @@ func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []
 	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
 	defer cancel()
 	request := replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Commit: true, Held: held}
-	if reads != nil {
+	switch {
+	case reads != nil:
 		request.Validate = reads.Validate
-	} else if cm.references != nil {
+	case cm.references != nil:
 		request.Validate = cm.referenceCheck()
+	case len(local.taken) > 0:
+		request.Validate = local.oracleCheck(t.Reliance)
 	}
 	if isScheduled {
 		request.Booked = scheduled.ts
@@ -434,28 +449,35 @@ func (cm *Committer) chooseAnchor(groups []*route.Group) *route.Group {
 	return groups[0]
 }
 
-// prepare asks all groups for their promise, and returns the first refusal.
-func (cm *Committer) prepare(ctx context.Context, parts []participant, common replica.PrepareRequest, attempt schema.Timestamp) error {
-	errs := make([]error, len(parts))
-	var wg sync.WaitGroup
-	for i, p := range parts {
-		wg.Go(func() {
-			r := common
-			r.Write = cm.write(p, attempt)
-			errs[i] = p.list.Group.Prepare(ctx, r)
-		})
+// prepare asks the groups of all participants for their promise, and returns the first refusal. It
+// also returns those of the held locks that still need a confirmation.
+func (cm *Committer) prepare(ctx context.Context, parts []participant, groups []*route.Group, held []replica.HeldLocks, common replica.PrepareRequest, attempt schema.Timestamp) ([]replica.HeldLocks, error) {
+	hasAllLocks := make([]bool, len(parts))
+	errs := route.ForAll(ctx, groups, func(ctx context.Context, i int) (err error) {
+		r := common
+		r.Write = cm.write(parts[i], attempt)
+		hasAllLocks[i], err = groups[i].Prepare(ctx, r)
+		return err
+	})
+	// A lease writes every row that it has locked, so its prepare records are all that it needs from here on.
+	// The system group is left out, because a session's advisory locks there are not the transaction's.
+	isSettled := func(id schema.GroupID) bool {
+		i := slices.Index(common.Participants, id)
+		return i >= 0 && hasAllLocks[i] && id != schema.SystemGroup
 	}
-	wg.Wait()
+	locks := &cm.txn.RowLocks
+	locks.groups = slices.DeleteFunc(locks.groups, func(l lockedGroup) bool { return isSettled(l.group.ID()) })
+	held = slices.DeleteFunc(slices.Clone(held), func(h replica.HeldLocks) bool { return isSettled(h.Group) })
 	// A key is no duplicate for a transaction that has seen rows as they are not any more:
 	// who made the same change first has it. Else what names a key says more.
 	for _, kind := range []error{replica.ErrConflict, replica.ErrDuplicateKey} {
 		for _, err := range errs {
 			if errors.Is(err, kind) {
-				return err
+				return nil, err
 			}
 		}
 	}
-	return cmp.Or(errs...)
+	return held, cmp.Or(errs...)
 }
 
 // learn finds out the outcome of a request to commit whose answer was lost, by repeating it. It

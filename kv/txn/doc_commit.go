@@ -24,6 +24,9 @@ package txn
 // than 2 seconds, the commit fails with ErrLocksLost. A transaction with DDL has its commit point
 // in etcd, so its coordinator confirms the locks itself, just before that write.
 //
+// A participant whose prepare record has taken over all the transaction's locks says so in its answer.
+// It is then neither asked to confirm its term nor to unlock.
+//
 // A transaction without writes has no anchor, so its coordinator confirms the row locks itself. A
 // group whose only voter is on the coordinator's node is checked locally.
 //

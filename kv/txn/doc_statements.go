@@ -56,6 +56,8 @@ package txn
 //   - A one-phase commit on this node confirms its own group's term by its log entry, and the oracle's by
 //     C, which has to come from that term (replica.CommitRequest.OracleTerm). The oracle confirms its
 //     term after it has reserved C, so this also covers advisory locks.
+//   - A two-phase commit whose anchor is on this node confirms the oracle's term in the same way, before the
+//     decision. Its prepare records confirm the terms in which it has locked rows in their groups.
 //   - Anything else takes one round trip, which the waiting sessions share (route.Oracle.Confirm). That
 //     precedes any other commit, any reply to the client, and any effect that a rollback does not undo. It
 //     also runs in the background after 100 ms.

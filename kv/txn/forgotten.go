@@ -29,7 +29,7 @@ func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) 
 		return nil
 	}
 	groups := t.db.Leaders.AllGroups()
-	err := remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	err := route.ForEach(ctx, groups, func(ctx context.Context, i int) error {
 		var forgotten schema.Timestamp
 		err := groups[i].Call(ctx, remotescan.Method(methodForgotten),
 			func(w *wire.Writer) { w.Uint(uint64(storage)) }, func(r *wire.Reader) { forgotten = route.ReadTimestamp(r) })

@@ -15,7 +15,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/rowlock"
-	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -203,12 +202,19 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 // flushAll flushes lockers of different groups. It returns when all requests have ended, even after
 // an error, so that no request can arrive after the transaction's unlock.
 func flushAll(ctx context.Context, groups []*locker) (err error) {
-	var remote []*locker
+	var local, remote []*locker
+	var remoteGroups []*route.Group
 	for _, k := range groups {
-		if k.list.Group.Local() == nil {
-			k.w.t.RowLocks.lockedIn(k.list.Group)
-			remote = append(remote, k)
-		} else if err := k.flush(ctx); err != nil {
+		if g := k.list.Group; g.Local() != nil {
+			local = append(local, k)
+		} else {
+			k.w.t.RowLocks.lockedIn(g)
+			remote, remoteGroups = append(remote, k), append(remoteGroups, g)
+		}
+	}
+	// The local groups are noted last, so that one of them becomes the anchor, which then costs no call.
+	for _, k := range local {
+		if err := k.flush(ctx); err != nil {
 			return err
 		}
 	}
@@ -216,7 +222,7 @@ func flushAll(ctx context.Context, groups []*locker) (err error) {
 		return nil
 	}
 	answers := make([]lockAnswer, len(remote))
-	_ = remotescan.InParallel(ctx, len(remote), func(ctx context.Context, i int) error {
+	_ = route.ForEach(ctx, remoteGroups, func(ctx context.Context, i int) error {
 		answers[i] = remote[i].send(ctx)
 		return nil
 	})
@@ -592,11 +598,7 @@ func (rl *RowLocks) unlockRemote(groups []*route.Group, from uint32) {
 	}
 	ctx, cancel := context.WithTimeout(t.db.halted, limit)
 	defer cancel()
-	errs := make([]error, len(groups))
-	_ = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
-		errs[i] = groups[i].Unlock(ctx, t.id, from)
-		return nil
-	})
+	errs := route.ForAll(ctx, groups, func(ctx context.Context, i int) error { return groups[i].Unlock(ctx, t.id, from) })
 	if err := errors.Join(errs...); err != nil {
 		// The request may still arrive, and would then release locks that were taken since.
 		t.doomed = fmt.Errorf("%w: failed to release locks: %s", ErrLost, err.Error())

@@ -157,10 +157,14 @@ func (r *Reliance) stamp(ctx context.Context, db *DB, n int) (s readerStamp, err
 	return s, err
 }
 
-// localCommit has the terms that a one-phase commit confirms without a further round trip, if this node leads
-// both its group and the system group. Its log entry confirms the former, and its timestamp the latter.
+// localCommit has the terms that a commit confirms without a further round trip, if this node leads both
+// the group that decides it and the system group. Its log entries confirm the terms of its groups, and its
+// timestamp that of the oracle.
 type localCommit struct {
+	// own is the term of a one-phase commit's group.
 	own, oracle replica.GroupTerm
+	// locked has the terms that the requests of a two-phase commit name as their LockTerm.
+	locked []replica.GroupTerm
 	// isNeeded means that the transaction depends on one of them.
 	isNeeded bool
 	// taken has the terms that the commit has taken over from the transaction's Reliance.
@@ -181,7 +185,33 @@ func (db *DB) newLocalCommit(group *route.Group) (c localCommit) {
 	return c
 }
 
-func (c *localCommit) covers(t replica.GroupTerm) bool { return t == c.own || t == c.oracle }
+// newLocalTwoPhase is newLocalCommit for a commit in two phases whose timestamp is not booked.
+func (cm *Committer) newLocalTwoPhase(groups []*route.Group) localCommit {
+	t := cm.txn
+	c := localCommit{oracle: t.db.newLocalCommit(cm.chooseAnchor(groups)).oracle}
+	for _, l := range t.RowLocks.groups {
+		if c.oracle.Term != 0 && slices.Contains(groups, l.group) {
+			c.locked = append(c.locked, replica.GroupTerm{Group: l.group.ID(), Term: l.term})
+		}
+	}
+	return c
+}
+
+func (c *localCommit) covers(t replica.GroupTerm) bool {
+	return t == c.own || t == c.oracle || slices.Contains(c.locked, t)
+}
+
+// oracleCheck returns the DecideRequest.Validate of a two-phase commit that has taken over some terms. The
+// prepare records have confirmed those of the participants by then.
+func (c *localCommit) oracleCheck(r *Reliance) func(context.Context, schema.Timestamp) error {
+	return func(_ context.Context, commit schema.Timestamp) error {
+		if system := r.db.opts.Host.Group(schema.SystemGroup); system != nil && system.HasIssued(c.oracle.Term, commit) {
+			return nil
+		}
+		c.giveBack(r) // the manager may have handed over in order
+		return r.Confirm()
+	}
+}
 
 // takeOver makes the commit responsible for the terms of a Reliance if it covers them all, and confirms them otherwise.
 func (c *localCommit) takeOver(r *Reliance) error {

@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
@@ -36,6 +35,17 @@ type resolution struct {
 	// others have no part in it, but reserved rows or staged chunks that are not
 	// wanted any more.
 	others []*route.Group
+}
+
+// resolve tells all groups once, and returns the first error.
+func (j *resolution) resolve(ctx context.Context) error {
+	groups := slices.Concat(j.groups, j.others)
+	return cmp.Or(route.ForAll(ctx, groups, func(ctx context.Context, i int) error {
+		if i >= len(j.groups) {
+			return groups[i].Resolve(ctx, j.txn, replica.Outcome{})
+		}
+		return groups[i].Resolve(ctx, j.txn, j.outcome)
+	})...)
 }
 
 // resolver carries out decisions in the background.
@@ -90,14 +100,7 @@ func (r *resolver) run(j resolution) {
 	ctx, cancel := context.WithTimeout(r.db.halted, resolveTimeout)
 	defer cancel()
 	for try := 1; ; try++ {
-		var all errgroup.Group
-		for _, g := range j.groups {
-			all.Go(func() error { return g.Resolve(ctx, j.txn, j.outcome) })
-		}
-		for _, g := range j.others {
-			all.Go(func() error { return g.Resolve(ctx, j.txn, replica.Outcome{}) })
-		}
-		err := all.Wait()
+		err := j.resolve(ctx)
 		if err == nil {
 			if j.anchor != nil {
 				j.anchor.Forget(ctx, j.txn)
@@ -120,11 +123,8 @@ func (db *DB) release(ctx context.Context, txn replica.TxnID, groups []*route.Gr
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	var all errgroup.Group
-	for _, g := range groups {
-		all.Go(func() error { return g.Resolve(ctx, txn, replica.Outcome{}) })
-	}
-	return txnerr.FromGroup(all.Wait())
+	j := resolution{txn: txn, others: groups}
+	return txnerr.FromGroup(j.resolve(ctx))
 }
 
 // abort decides against a transaction that may be prepared somewhere, and tells its

@@ -16,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
-	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -189,7 +188,11 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 		return nil
 	}
 	lists := w.t.buffered.Buffers
-	return remotescan.InParallel(ctx, len(lists), func(ctx context.Context, i int) error {
+	groups := make([]*route.Group, len(lists))
+	for i, l := range lists {
+		groups[i] = l.Group
+	}
+	return route.ForEach(ctx, groups, func(ctx context.Context, i int) error {
 		var targets []*target
 		var wanted []route.Reservation
 		for _, u := range runs {
@@ -201,7 +204,7 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 		if len(wanted) == 0 {
 			return nil
 		}
-		if err := lists[i].Group.Reserve(ctx, w.t.id, wanted); err != nil {
+		if err := groups[i].Reserve(ctx, w.t.id, wanted); err != nil {
 			return txnerr.FromGroup(err)
 		}
 		for j, tg := range targets {

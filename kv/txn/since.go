@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
-	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -183,7 +182,7 @@ func (sn *Snapshot) committedChanges(ctx context.Context, q *changeQuery) (set C
 		return set, sn.remembered(q.point.Storage)
 	}
 	sets := make([]ChangeSet, len(groups))
-	err = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	err = route.ForEach(ctx, t.db.router.Groups(groups), func(ctx context.Context, i int) error {
 		return t.db.sites.AtLeader(ctx, groups[i], methodChanges, func(g *replica.Group) (err error) {
 			sets[i], err = t.db.changesHere(ctx, g, q)
 			return err

@@ -10,11 +10,11 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/txn/cleanup"
 	"github.com/dejaq/fasti/kv/txn/internal/readset"
-	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
@@ -416,7 +416,7 @@ func (t *Txn) ChangeTableIn(ctx context.Context, storage schema.TableID, m table
 	if err := t.db.Leaders.AwaitCommits(ctx, groups, storage); err != nil {
 		return err
 	}
-	return remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	return route.ForEach(ctx, groups, func(ctx context.Context, i int) error {
 		last, err := groups[i].LastCommit(ctx, storage)
 		if err == nil && last > t.Snapshot.readTS {
 			return ErrConflict

@@ -41,6 +41,8 @@ const (
 	// LevelRollupChanges lets a continuous aggregate get another query. An earlier release would go on using
 	// the stored rows of the old one.
 	LevelRollupChanges = 16
+	// LevelBundles lets the calls for the groups of one node travel as one request. An earlier release lacks that request.
+	LevelBundles = 16
 	// LevelQuotas lets a table have a max_size. An earlier release would ignore and forget it.
 	LevelQuotas = 16
 	// LevelArchives lets a table have an archive. An earlier release would drop its slices without one.

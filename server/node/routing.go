@@ -85,6 +85,7 @@ func (n *Node) openRouting() {
 	options := route.Options{Host: n.host, Self: n.self.Node, Mux: &n.mux, Replicas: n.nodesOf, Banned: n.isShunned}
 	if n.peers != nil {
 		options.Network = n.peers
+		options.MayBundle = func() bool { return n.cluster.View().Level() >= cluster.LevelBundles }
 	}
 	r.router = route.New(options)
 	r.oracle = r.router.NewOracle(route.OracleOptions{

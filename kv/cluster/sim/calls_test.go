@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -126,6 +127,7 @@ func (l link) exchange(ctx context.Context, to schema.NodeID, method string, ser
 		sleep(ctx, 10*time.Millisecond) // or its retries would keep time from passing
 		return errReset
 	}
+	method = strings.TrimSuffix(method, route.BundleSuffix) // a bundle gets the faults of its calls
 	if p := l.paused.Load(); p != nil && p.method == method && l.paused.CompareAndSwap(p, nil) {
 		p.run()
 	}

@@ -15,6 +15,12 @@ var statementMutants = []mutant{
 	{"a request commits at the timestamp of another oracle", relianceScenarios, []edit{
 		{"kv/replication/replica/commit.go", "err == nil && c.oracleTerm != 0", "err == nil && c.oracleTerm != 0 && false"},
 	}},
+	{"a request commits in two phases at the timestamp of another oracle", [2]string{"kv/cluster/sim", "TestRelianceInTwoPhases"}, []edit{
+		{"kv/txn/reliance.go", "system != nil && system.HasIssued(c.oracle.Term, commit)", "system != nil || commit > 0"},
+	}},
+	{"a prepare record stands for locks that it has not taken over", [2]string{"kv/replication/replica", "TestUnlockIfTakenOver"}, []edit{
+		{"kv/replication/replica/lock.go", " || l.locks.StillKeeps(txn)", ""},
+	}},
 	{"a request commits in a later term of its group", relianceScenarios, []edit{
 		{"kv/txn/reliance.go", "r.LockTerm, r.OracleTerm = c.own.Term, c.oracle.Term", "r.OracleTerm = c.oracle.Term"},
 	}},

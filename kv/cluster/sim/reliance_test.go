@@ -37,6 +37,36 @@ func TestRelianceScenarios(t *testing.T) {
 	})
 }
 
+// TestRelianceInTwoPhases deposes the manager before a request whose commit in two groups is its only confirmation.
+func TestRelianceInTwoPhases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		defer w.stop()
+		w.startWithRows()
+		c := w.newCast()
+		system, _ := w.members(schema.SystemGroup)
+		i := slices.IndexFunc(system, func(m led) bool { return m.id == c.lockLeader.id })
+		require.GreaterOrEqual(t, i, 0, "the anchor's node cannot be the manager")
+		if i > 0 {
+			require.NoError(t, system[0].Transfer(t.Context(), system[i].Replica()))
+			time.Sleep(20 * time.Millisecond)
+		}
+		h := home{troupe{world: w, leader: c.lockLeader}, system[i].Group, system[(i+1)%len(system)].Replica()}
+		writeBoth := func(between func()) error {
+			return h.request(func(r *runner) {
+				r.x.Early = true
+				require.NoError(t, r.statement(c.written, write))
+				between()
+				require.NoError(t, r.statement(c.locked, write))
+			})
+		}
+		require.NoError(t, writeBoth(func() {}))
+		require.Error(t, writeBoth(h.deposeManager))
+		w.settle()
+		w.check()
+	})
+}
+
 // home is a troupe whose leader is the manager.
 type home struct {
 	troupe

@@ -129,7 +129,10 @@ func (w *world) openRoles(b *boot, o *replica.Options) *roles {
 // start starts the roles, once the replicas are open.
 func (r *roles) start(clock func() time.Time) {
 	b := r.b
-	r.router = route.New(route.Options{Host: b.host, Self: b.id, Mux: &b.mux, Network: peers{link{r.w.net, b}}, Replicas: r.nodesOf, Banned: r.registry.Banned})
+	r.router = route.New(route.Options{
+		Host: b.host, Self: b.id, Mux: &b.mux, Network: peers{link{r.w.net, b}}, Replicas: r.nodesOf, Banned: r.registry.Banned,
+		MayBundle: func() bool { return b.id != 3 }, // one node calls as an earlier release does
+	})
 	r.oracle = r.router.NewOracle(route.OracleOptions{
 		Clock: clock, Timeline: r.w.timeline(), Revision: r.store.Revision, IsAlive: liveness.IsAlive(r.registry),
 		Seen: func() int64 { return max(r.catalog.View().DefinitionsRev(), r.registry.View().ChangedRev()) },

@@ -21,8 +21,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
@@ -174,11 +172,11 @@ var errBehind = fmt.Errorf("%w: the leader's metadata is out of date", replica.E
 func Confirm(ctx context.Context, router *route.Router, held []replica.HeldLocks) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	all, ctx := errgroup.WithContext(ctx)
-	for _, h := range held {
-		all.Go(func() error { return router.Group(h.Group).Holds(ctx, h.Term) })
+	groups := make([]*route.Group, len(held))
+	for i, h := range held {
+		groups[i] = router.Group(h.Group)
 	}
-	err := all.Wait()
+	err := route.ForEach(ctx, groups, func(ctx context.Context, i int) error { return groups[i].Holds(ctx, held[i].Term) })
 	if err != nil && !errors.Is(err, replica.ErrLocksLost) {
 		// Keep only the text: the caller must not take another group's failure for its own.
 		err = fmt.Errorf("%w: %s", replica.ErrLocksLost, err.Error())

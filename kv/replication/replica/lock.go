@@ -242,6 +242,21 @@ func (lk Locks) Unlock(txn TxnID, from uint32) {
 	}
 }
 
+// UnlockIfTakenOver is Unlock of all levels if the transaction's prepare record has taken over every
+// lock that it has got in a term, and reports whether that is so. Otherwise it releases nothing.
+func (lk Locks) UnlockIfTakenOver(txn TxnID, term uint64) bool {
+	g := lk.g
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	// The leader of another term knows nothing of the locks that have been lost.
+	l := g.leader
+	if l == nil || l.term != term || l.prepared[txn] == nil || l.locks.StillKeeps(txn) {
+		return false
+	}
+	l.locks.Unlock(txn, 0)
+	return true
+}
+
 // UnlockKeys releases the keys of a request that Lock has granted, whatever else the
 // transaction has at that level.
 func (lk Locks) UnlockKeys(r *LockRequest) error {

@@ -199,6 +199,34 @@ func testLocksLost(t *testing.T) {
 	require.NoError(t, err)
 }
 
+// A transaction needs no Unlock once its prepare record has all its locks. It keeps them if one row is
+// only locked, and a leader of a later term cannot tell.
+func TestUnlockIfTakenOver(t *testing.T) { synctest.Test(t, testUnlockIfTakenOver) }
+
+func testUnlockIfTakenOver(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1, edit: func(o *Options) { o.SweepInterval = time.Hour }})
+	defer n.close()
+	n.openShards(0, 1)
+	g := n.g(1)
+	n.mustCommit(1, insert("a", "1"), insert("b", "1"), insert("c", "1"))
+	lockAndPrepare := func(locked ...string) (TxnID, uint64) {
+		txn := n.ids.Next()
+		_, term, err := g.Locks().Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Keys: keysOf(n.oracle.now(), locked...)}, nil)
+		require.NoError(t, err)
+		require.False(t, g.Locks().UnlockIfTakenOver(txn, term))
+		require.NoError(t, n.prepare(txn, 1, []int{1}, 1, update(locked[0], "2")))
+		return txn, term
+	}
+	require.True(t, g.Locks().UnlockIfTakenOver(lockAndPrepare("a")))
+	require.Zero(t, g.leader.locks.Kept())
+
+	txn, term := lockAndPrepare("b", "c")
+	require.False(t, g.Locks().UnlockIfTakenOver(txn, term))
+	require.Equal(t, 3, g.leader.locks.Held())
+	n.nextTerm(1)
+	require.False(t, g.Locks().UnlockIfTakenOver(txn, term))
+}
+
 // Transactions lock keys of two groups at random, in any order and strength, some with
 // commits among them. No two ever hold what excludes each other, each wait ends, by a
 // lock or as the victim of a deadlock, and nothing is left at the end.

@@ -34,7 +34,7 @@ type Handler func(ctx context.Context, g *replica.Group, request *wire.Reader, r
 
 // Handle serves a method for the groups that this node leads, until remove is called.
 func (r *Router) Handle(m Method, h Handler) (remove func()) {
-	return r.opts.Mux.Handle(m.Name, func(ctx context.Context, message []byte) ([]byte, error) {
+	serve := func(ctx context.Context, message []byte) ([]byte, error) {
 		request := wire.NewReader(message)
 		id, witness := ReadTarget(request)
 		if m.Reads {
@@ -52,7 +52,12 @@ func (r *Router) Handle(m Method, h Handler) (remove func()) {
 			return nil, m.errors().Encode(err)
 		}
 		return response.B, nil
-	})
+	}
+	removeSingle, removeBundle := r.opts.Mux.Handle(m.Name, serve), r.opts.Mux.Handle(m.Name+BundleSuffix, serveBundle(serve))
+	return func() {
+		removeSingle()
+		removeBundle()
+	}
 }
 
 // WriteTarget appends the group's id and, if this node has a replica of it, that replica's witness.
@@ -126,7 +131,7 @@ func (g *Group) attempt(ctx context.Context, m *Method, write func(*wire.Writer)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer g.Watch(ctx, node, cancel)()
-	response, err := g.router.network.Call(ctx, node, m.Name, request.B)
+	response, err := g.send(ctx, node, m.Name, request.B)
 	if err != nil {
 		return nil, m.errors().Decode(err)
 	}

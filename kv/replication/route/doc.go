@@ -12,6 +12,11 @@
 // router keeps asking the other replicas, and abandons the call as soon as they know a newer
 // leader. So a frozen leader delays callers only until it has been replaced.
 //
+// # Bundles
+//
+// ForEach runs one step, such as a prepare, in several groups. The calls for the groups of one node
+// then travel as one request. Each call still has its own outcome, and is repeated by itself.
+//
 // # Outcomes
 //
 // An error that wraps replica.ErrUnknown means that the operation may have happened, or may still

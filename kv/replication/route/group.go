@@ -79,20 +79,29 @@ func commit(ctx context.Context, g *replica.Group, r replica.CommitRequest) (sch
 
 // Prepare prepares the transaction's writes in this group. After any error they may be prepared all
 // the same, so the caller must abort the transaction at its anchor.
-func (g *Group) Prepare(ctx context.Context, r replica.PrepareRequest) error {
+//
+// hasAllLocks says that the prepare record has taken over all the transaction's locks in the group.
+// They then outlast the leader's term, and need neither Holds nor Unlock.
+func (g *Group) Prepare(ctx context.Context, r replica.PrepareRequest) (hasAllLocks bool, err error) {
 	if local := g.Local(); local != nil {
-		if err := local.Committer().Prepare(ctx, r); !g.repeat(ctx, err) {
-			return err
+		if hasAllLocks, err = prepare(ctx, local, r); !g.repeat(ctx, err) {
+			return hasAllLocks, err
 		}
 	}
-	return g.Call(ctx, repeatable(methodPrepare), func(w *wire.Writer) {
+	err = g.Call(ctx, repeatable(methodPrepare), func(w *wire.Writer) {
 		writeWrite(w, &r.Write)
 		w.Uint(uint64(r.Anchor))
 		wire.WriteList(w, r.Participants, func(id schema.GroupID) { w.Uint(uint64(id)) })
 		if r.IsScheduled { // earlier releases refuse this field
 			w.Bool(true)
 		}
-	}, nil)
+	}, func(r *wire.Reader) { hasAllLocks = r.HasMore() && r.Bool() }) // earlier releases answer nothing
+	return hasAllLocks, err
+}
+
+func prepare(ctx context.Context, g *replica.Group, r replica.PrepareRequest) (hasAllLocks bool, err error) {
+	err = g.Committer().Prepare(ctx, r)
+	return err == nil && g.Locks().UnlockIfTakenOver(r.Txn, r.LockTerm), err
 }
 
 // Decide commits or aborts a transaction whose anchor is this group.

@@ -35,6 +35,8 @@ type Options struct {
 	Replicas func(schema.GroupID) []schema.NodeID
 	// Banned reports whether a node must not be taken for a leader. Default: none is banned.
 	Banned func(schema.NodeID) bool
+	// MayBundle reports whether all nodes serve bundles (cluster.LevelBundles). Default: they do not.
+	MayBundle func() bool
 }
 
 // Router finds the leaders of groups. It is safe for concurrent use.
@@ -83,6 +85,15 @@ func (r *Router) Group(id schema.GroupID) *Group {
 		g, _ = r.groups.LoadOrStore(id, &Group{router: r, id: id, asking: make(chan struct{}, 1)})
 	}
 	return g.(*Group) //nolint:errcheck // the map holds only *Group
+}
+
+// Groups returns the handles of some groups.
+func (r *Router) Groups(ids []schema.GroupID) []*Group {
+	groups := make([]*Group, len(ids))
+	for i, id := range ids {
+		groups[i] = r.Group(id)
+	}
+	return groups
 }
 
 // Participant is Group in the form that replica.Options takes.

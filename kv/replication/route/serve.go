@@ -70,7 +70,7 @@ func answerCommit(ctx context.Context, g *replica.Group, r replica.CommitRequest
 	return err
 }
 
-func servePrepare(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wire.Writer) error {
+func servePrepare(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 	r := replica.PrepareRequest{
 		Write: readWrite(in), Anchor: ReadGroupID(in),
 		Participants: wire.ReadList(in, func() schema.GroupID { return ReadGroupID(in) }),
@@ -79,7 +79,9 @@ func servePrepare(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wir
 	if err := in.Done(); err != nil {
 		return err
 	}
-	return g.Committer().Prepare(ctx, r)
+	hasAllLocks, err := prepare(ctx, g, r)
+	out.Bool(hasAllLocks)
+	return err
 }
 
 func serveDecide(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {

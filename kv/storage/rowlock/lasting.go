@@ -22,6 +22,18 @@ func (t *Table) KeptBy(txn txnid.ID) (n int) {
 	return n
 }
 
+// StillKeeps reports whether a transaction has a lasting lock that no request has taken over. Brief
+// locks always count, because others wait for their end.
+func (t *Table) StillKeeps(txn txnid.ID) bool {
+	for _, o := range t.lasting[txn] {
+		isOwner := func(x *Owner) bool { return x == o }
+		if o.Brief != nil || slices.ContainsFunc(o.Hashes, func(h uint64) bool { return t.Any(h, isOwner) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // smallShare is the fraction of the limit on locks up to which a transaction counts as small.
 const smallShare = 64
 

@@ -101,7 +101,7 @@ func (l *Leaders) AwaitCommits(ctx context.Context, groups []*route.Group, stora
 
 // ReadBarriers is AwaitCommits for the commits up to a timestamp that the caller holds.
 func (l *Leaders) ReadBarriers(ctx context.Context, groups []*route.Group, storage schema.TableID, ts schema.Timestamp) error {
-	return txnerr.FromGroup(remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	return txnerr.FromGroup(route.ForEach(ctx, groups, func(ctx context.Context, i int) error {
 		return groups[i].TableBarrier(ctx, ts, storage)
 	}))
 }

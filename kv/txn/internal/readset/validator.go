@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
@@ -154,7 +155,7 @@ func (v *Validator) askGroups(ctx context.Context, view *cluster.View, q *readQu
 		}
 	}
 	answers := make([]readAnswer, len(groups))
-	err := remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+	err := route.ForEach(ctx, v.env.Sites.Router.Groups(groups), func(ctx context.Context, i int) error {
 		err := v.env.Sites.AtLeader(ctx, groups[i], methodValidateReads, func(g *replica.Group) (err error) {
 			answers[i], err = v.env.validateHere(ctx, g, q)
 			return err

@@ -109,7 +109,11 @@ func (x *fetch) done() bool { return len(x.pending) == 0 }
 // many. That may be none, even if the fetch is not done.
 func (x *fetch) next(ctx context.Context, dst *vector.Builder) (count int, err error) {
 	exhausted := slices.DeleteFunc(slices.Clone(x.groups), func(g *groupFetch) bool { return len(g.exists) > 0 || len(g.locators) == 0 })
-	err = InParallel(ctx, len(exhausted), func(ctx context.Context, i int) error { return x.fetcher.fetchGroup(ctx, exhausted[i]) })
+	groups := make([]*route.Group, len(exhausted))
+	for i, g := range exhausted {
+		groups[i] = x.fetcher.env.Router.Group(g.id)
+	}
+	err = route.ForEach(ctx, groups, func(ctx context.Context, i int) error { return x.fetcher.fetchGroup(ctx, exhausted[i]) })
 	if err != nil {
 		return 0, err
 	}

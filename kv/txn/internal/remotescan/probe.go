@@ -70,7 +70,7 @@ func (p *Prober) Run(ctx context.Context) error {
 func (e *Env) probeAll(ctx context.Context, point read.Point, wanted map[schema.GroupID][][]byte, found map[string]mvcc.Version) error {
 	groups := slices.Sorted(maps.Keys(wanted))
 	results := make([][]mvcc.Version, len(groups))
-	err := InParallel(ctx, len(groups), func(ctx context.Context, i int) (err error) {
+	err := route.ForEach(ctx, e.Router.Groups(groups), func(ctx context.Context, i int) (err error) {
 		results[i], err = e.probe(ctx, groups[i], &point, wanted[groups[i]])
 		return err
 	})
