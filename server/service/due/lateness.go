@@ -23,7 +23,7 @@ type Lateness struct {
 // due_by value in it. After an error it returns what it could measure.
 func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 	groups := s.opts.Host.Groups()
-	view := s.opts.Catalog.View()
+	view, shared := s.opts.Catalog.View(), new(moment)
 	for _, table := range view.Tables() {
 		index, ok := indexOf(table, schema.DueIndex)
 		database := view.ObjectByID(table.DatabaseID()) // nil while it is being dropped
@@ -36,7 +36,7 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 			if g.Serving() == 0 || len(own) == 0 {
 				continue
 			}
-			oldest, failure := (&reader{opts: &s.opts, index: index, group: g}).oldestDue(ctx)
+			oldest, failure := (&reader{opts: &s.opts, index: index, group: g}).oldestDue(ctx, shared)
 			switch {
 			case failure == nil:
 				late.Oldest, late.Rows, measured = max(late.Oldest, oldest), late.Rows+own[0].Rows, true
@@ -54,12 +54,12 @@ func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 }
 
 // oldestDue returns how long ago the earliest entry in the reader's group fell due, or 0.
-func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error) {
-	// The clock is read before the snapshot is taken. Otherwise a slow read would count a row as
-	// late although it was deleted in time.
-	now := r.opts.Clock().UnixMicro()
-	reached := r.index.clock.Reached(now)
-	err = r.read(ctx, func(s *snapshot) error {
+func (r *reader) oldestDue(ctx context.Context, m *moment) (oldest time.Duration, err error) {
+	err = r.readAt(ctx, m, func(s *snapshot) error {
+		// This time precedes the snapshot. Otherwise a slow read would count a row as late although it
+		// was deleted in time.
+		now := m.clock.UnixMicro()
+		reached := r.index.clock.Reached(now)
 		due, _ := s.table.Due()
 		isSlicedByDue, end := s.table.Sliced() && s.table.Time == due.Column, int64(math.MaxInt64)
 		for _, shard := range r.group.OwnShards(r.index.storage) {

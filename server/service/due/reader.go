@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/scan/packedindex"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
@@ -27,15 +29,48 @@ func isRoutine(err error) bool {
 	return errors.Is(err, errTableChanged) || errors.Is(err, replica.ErrNotLeader)
 }
 
+// moment is a timestamp that several reads can share, so that they need only one round trip in all. The zero
+// value has none yet.
+type moment struct {
+	// clock was read before ts was taken.
+	clock time.Time
+	ts    schema.Timestamp
+	rev   int64
+	// vouched has the leaders on this node that were confirmed together with ts.
+	vouched *replica.Vouched
+}
+
+// take gives the moment a timestamp, unless it has one.
+func (m *moment) take(ctx context.Context, o *Options) (err error) {
+	if m.ts != 0 {
+		return nil
+	}
+	next := moment{clock: o.Clock()}
+	if oracle, isRouted := o.Oracle.(*route.Oracle); isRouted {
+		next.ts, next.rev, next.vouched, err = oracle.NowVouched(ctx, 1)
+	} else {
+		next.ts, next.rev, err = o.Oracle.Now(ctx, 1)
+	}
+	if err == nil {
+		*m = next
+	}
+	return err
+}
+
 // read calls f with a snapshot that has every commit which was acknowledged before the call.
 func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
-	for {
-		ts, rev, err := r.opts.Oracle.Now(ctx, 1)
-		if err != nil {
+	return r.readAt(ctx, new(moment), f)
+}
+
+// readAt calls f with a snapshot at a moment, which it renews if that is too old.
+func (r *reader) readAt(ctx context.Context, m *moment, f func(*snapshot) error) error {
+	for ; ; m.ts = 0 {
+		if err := m.take(ctx, r.opts); err != nil {
 			return err
 		}
+		ts := m.ts
 		// The rows of a table that was dropped or truncated are removed only later.
-		view, err := r.opts.Catalog.WaitRev(ctx, rev)
+		view, err := r.opts.Catalog.WaitRev(ctx, m.rev)
 		if err != nil {
 			return err
 		}
@@ -43,7 +78,7 @@ func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
 		if x, ok := indexOf(table, r.index.purpose); !ok || x != r.index {
 			return errTableChanged
 		}
-		if _, err := r.group.TableBarrier(ctx, ts, r.index.storage); errors.Is(err, replica.ErrTooOld) {
+		if _, err := r.group.TableBarrier(replica.WithVouched(ctx, m.vouched), ts, r.index.storage); errors.Is(err, replica.ErrTooOld) {
 			continue
 		} else if err != nil {
 			return err
