@@ -306,23 +306,20 @@ func (b *broker) checkLeases() {
 	t.Logf("%d messages acknowledged, %d delivered, %d repeated leases", len(b.produced), len(b.leases), repeated)
 }
 
-// A lease through a gateway needs a few requests for each group, however many rows it takes and
+// A lease through a gateway needs a few requests, however many rows and groups it takes and
 // however many rows another transaction holds.
 func TestLeaseRequests(t *testing.T) {
 	gotest.Slow(t)
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	gateway := c.Nodes[1]
-	requests := func() float64 {
-		return gateway.Metric(t, `fasti_rpc_requests_total{kind="call"}`) + gateway.Metric(t, fastitest.Streams)
-	}
 	for _, table := range []struct {
 		name, create string
 		limit        float64
 	}{
 		{"one group", createMessages, 10},
-		// Each group is asked to lock, fetch, prepare, resolve and unlock.
-		{"four groups", strings.Replace(createMessages, ");", ") WITH (partitions = 4);", 1), 4*5 + 10},
+		// The node is asked once for all its groups, but a commit in two phases takes more steps.
+		{"four groups", strings.Replace(createMessages, ");", ") WITH (partitions = 4);", 1), 12},
 		// The scan cannot see the locks then, so the leader has to pass over the held rows.
 		{"no index", createMessages + "; DROP INDEX messages_bucket_at_idx", 14},
 	} {
@@ -336,10 +333,10 @@ func TestLeaseRequests(t *testing.T) {
 		// The gateway's background work makes requests too, so take the quietest of several leases.
 		fewest := math.Inf(1)
 		for round := range 8 {
-			before := requests()
+			before := requestsOf(t, gateway)
 			leases, err := takeLeases(t.Context(), conn, 0, 100)
 			require.NoError(t, err)
-			fewest = min(fewest, requests()-before)
+			fewest = min(fewest, requestsOf(t, gateway)-before)
 			require.Len(t, leases, 100)
 			for _, l := range leases {
 				id, err := strconv.Atoi(l.ID)
@@ -361,4 +358,70 @@ func TestLeaseRequests(t *testing.T) {
 		_, err = holder.Exec(t.Context(), "ROLLBACK; DROP TABLE messages")
 		require.NoError(t, err)
 	}
+}
+
+// A lease asks each node once in each step, whatever the number of its shards and of its tenants. The
+// requests are counted at each node in turn, and the highest count is reported.
+func TestRequestsOfWideLeases(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	c := fastitest.StartNodes(t, make([]fastitest.NodeSpec, 3)...)
+	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
+	_, err := c.Connect(t).Exec(t.Context(), "SELECT fasti.balance_shards(false)") // it would gather the shards, and make requests itself
+	require.NoError(t, err)
+	const (
+		create = "CREATE TABLE messages (id text PRIMARY KEY, tenant int NOT NULL, at timestamptz NOT NULL, version int NOT NULL DEFAULT 0)"
+		index  = "; CREATE INDEX ON messages (tenant, at)"
+		insert = `INSERT INTO messages SELECT md5('%d.' || i), i %% %d, now() - interval '1 min' - random() * interval '10 min' FROM generate_series(1, 500) i`
+	)
+	for _, queue := range []struct {
+		name, create, pick      string
+		tenants, leased, groups int
+		limit                   float64
+	}{
+		{
+			"a lease from overflowing slices", create + " WITH (time_column = 'at', max_rows = 500, due_column = 'at', due_by = 'tenant')" + index,
+			"SELECT id FROM messages WHERE tenant = 1 AND at <= now() ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED", 2, 100, 6, 14,
+		},
+		{
+			"a fair lease over 50 tenants", create + index + "; CREATE TABLE tenants (id int PRIMARY KEY); INSERT INTO tenants SELECT generate_series(0, 49)",
+			`SELECT m.id FROM tenants t, LATERAL (SELECT id FROM messages WHERE tenant = t.id AND at <= now() ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED) m`,
+			50, 50, 1, 6,
+		},
+	} {
+		conn := c.Connect(t)
+		run := func(conn *pgx.Conn, sql string) int {
+			tag, err := conn.Exec(t.Context(), sql)
+			require.NoError(t, err)
+			return int(tag.RowsAffected())
+		}
+		run(conn, queue.create)
+		for batch := range 20 {
+			run(conn, fmt.Sprintf(insert, batch, queue.tenants))
+		}
+		run(conn, "ANALYZE")
+		require.GreaterOrEqual(t, run(conn, "SELECT DISTINCT group_id FROM fasti.shards WHERE table_name = 'messages'"), queue.groups)
+		var median, fewest float64
+		for _, node := range c.Nodes {
+			client, counts, scrape := node.Connect(t), make([]float64, 9), math.Inf(1)
+			for i := range counts {
+				// Reading the metrics of a queue takes a request too, which two reads in a row show.
+				earlier, before := requestsOf(t, node), requestsOf(t, node)
+				require.Equal(t, queue.leased, run(client, "UPDATE messages SET at = now() + interval '5 min', version = version + 1 WHERE id IN ("+queue.pick+") RETURNING id"))
+				counts[i], scrape = requestsOf(t, node)-before, min(scrape, before-earlier)
+			}
+			slices.Sort(counts)
+			median, fewest = max(median, counts[len(counts)/2]-scrape), max(fewest, counts[0]-scrape)
+		}
+		t.Logf("%s: %.0f requests in the median, and at least %.0f", queue.name, median, fewest)
+		// Background work makes requests too, and more of them on a slow machine.
+		require.LessOrEqual(t, fewest, queue.limit, queue.name)
+		run(conn, "DROP TABLE messages")
+	}
+}
+
+// requestsOf returns the number of calls and streams that a node has started.
+func requestsOf(t *testing.T, node *fastitest.ClusterNode) float64 {
+	metrics := node.Metrics(t)
+	return metrics[`fasti_rpc_requests_total{kind="call"}`] + metrics[fastitest.Streams]
 }
