@@ -26,6 +26,9 @@ type Chunk struct {
 	exceptions exceptions
 	// expanded is the size of the packed copy that payload refers to, for the repeat encoding.
 	expanded int
+	// top is at least the greatest packed value, if isSummarized is set.
+	top          uint64
+	isSummarized bool
 
 	arena []byte
 	ends  []uint32           // of text: where each value ends in arena

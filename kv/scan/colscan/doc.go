@@ -14,7 +14,8 @@
 //
 // If a shard was sorted as a whole, a scan with Spec.Leads searches for the rows with those values
 // instead of reading all rows (seek.go). In other shards and in parts it reads the lead column first,
-// and leaves out the unwanted rows at both ends of each morsel. In a large shard that the time
+// and leaves out the unwanted rows at both ends of each morsel. If it has integers, the bounds of its
+// blocks rule out most rows of a segment before that (seek_blocks.go). In a large shard that the time
 // bounds cut, a scan skips rows by the minima and maxima of the time column (seek_time.go). If time
 // is the second column of the order, it instead searches the run of each series for the time bounds,
 // or takes only the run's first or last row (Source.KeepEnds), and gathers those rows (seek_runs.go).

@@ -1,11 +1,13 @@
 package colscan
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/kv/column/encoding"
 	"github.com/dejaq/fasti/kv/column/vector"
 )
 
@@ -31,6 +33,43 @@ func TestLeadHints(t *testing.T) {
 		first, end := s.seeker.trim(column)
 		require.Equal(t, c.want, [2]int{first, end}, "%v", c.values)
 	}
+}
+
+// In sorted runs, nextBlocks returns every wanted row, and trims its spans exactly if one value is wanted.
+func TestNextBlocks(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var values []int64
+		series, length := rapid.Int64Range(20, 300).Draw(t, "series"), rapid.Int64Range(1, 9).Draw(t, "length")
+		for i := range series * length * rapid.Int64Range(1, 3).Draw(t, "runs") {
+			values = append(values, i/length%series-5)
+		}
+		var ch encoding.Chunk
+		require.NoError(t, ch.Open(encoding.Append(nil, &vector.Vector{Kind: vector.Int64, Len: len(values), I64: values}), true))
+		if rapid.Bool().Draw(t, "summarized") {
+			ch.Summarize()
+		}
+		ids := slices.Compact(slices.Sorted(slices.Values(rapid.SliceOfN(rapid.Int64Range(-8, series), 1, 6).Draw(t, "ids"))))
+		var s Source
+		var leads []vector.Datum
+		for _, id := range ids {
+			leads = append(leads, vector.IntDatum(id))
+		}
+		s.KeepLeads(leads)
+		for at := rapid.IntRange(0, len(values)-1).Draw(t, "from"); at < len(values); {
+			wanted, after, isShort := s.seeker.nextBlocks(&ch, at, len(values))
+			if !isShort {
+				at += encoding.BlockRows
+				continue
+			}
+			require.Greater(t, after, at)
+			for ; at < after; at++ {
+				isReturned, isEnd := wanted.from <= at && at < wanted.to, at == wanted.from || at == wanted.to-1
+				isWanted := slices.Contains(ids, values[at])
+				require.True(t, isReturned || !isWanted, "row %d is lost", at)
+				require.True(t, isWanted || !isReturned || !isEnd || len(ids) > 1, "row %d is not trimmed", at)
+			}
+		}
+	})
 }
 
 // The rows of a window are those of its range that no change hides.

@@ -231,6 +231,17 @@ func TestSegmentAsCopy(t *testing.T) {
 	require.Equal(t, origins{others: 200}, f.check(f.Now()-1, 0))
 }
 
+// A scan finds the rows of its series in each sorted run of a shard, but for the deleted ones.
+func TestShardInRuns(t *testing.T) {
+	f := newFixture(t, readtest.New(t), asLargeShard)
+	f.RunRows = 320
+	f.Insert(960)
+	f.Release()
+	require.Equal(t, origins{segment: 192}, f.check(f.Now(), 0, 3))
+	f.Delete(f.Rows(f.Now())[:10]...)
+	require.Equal(t, origins{segment: 380}, f.check(f.Now(), 0, 1, 3))
+}
+
 // A released shard gets a patch, which only the scans that see the newest commit share.
 func TestPatches(t *testing.T) {
 	f := newFixture(t, readtest.New(t), asLargeShard)
@@ -251,11 +262,14 @@ func TestPatches(t *testing.T) {
 // Random writes alternate with all ways of copying the shard. After each step, scans at new and old
 // timestamps, for all or some series and times, must agree with the model.
 func TestScansAgainstModel(t *testing.T) {
-	for seed := range uint64(24) {
+	for seed := range uint64(29) {
 		open := []func(*testing.T) *readtest.Shard{readtest.New, readtest.NewKeyed}[seed/2%2]
 		f, random := newFixture(t, open(t), []int{asLargeShard, asSmallShard}[seed%2]), rand.New(rand.NewPCG(seed, 0))
-		if f.Jitter = seed % 3 * 21; seed >= 8 {
+		if f.Jitter = seed % 3 * 21; seed >= 8 && seed != 24 {
 			f.withHeads([]int{2, 1000}[seed/4%2])
+		}
+		if seed >= 24 && f.Codec.RowID() {
+			f.RunRows = 45
 		}
 		f.Insert(100)
 		oldest, isReleased := f.Now(), false

@@ -62,6 +62,9 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 			if !sought && err == nil {
 				sought, err = c.seekRuns(src, w, n)
 			}
+			if !sought && err == nil {
+				sought, err = c.seekBlocks(src, w, n)
+			}
 			if err != nil {
 				return false, err
 			}

@@ -49,6 +49,8 @@ type Shard struct {
 	ID    schema.ShardID
 	// Jitter disorders the times of new rows: each is Start plus the row's ID XOR Jitter.
 	Jitter uint64
+	// RunRows, unless it is 0, makes Copy sort only so many rows at a time.
+	RunRows int
 	// Tail is the argument of the last Follow. AfterFollow, if set, runs between that and its snapshot.
 	Tail        *copies.Tail
 	AfterFollow func()
@@ -256,7 +258,11 @@ func (s *Shard) Segment() segment.ID {
 }
 
 func (s *Shard) sortedRows() []Row {
-	return slices.SortedFunc(slices.Values(s.Rows(s.Now())), func(a, b Row) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Time, b.Time)) })
+	rows := s.Rows(s.Now())
+	for run := range slices.Chunk(rows, cmp.Or(s.RunRows, len(rows)+1)) {
+		slices.SortFunc(run, func(a, b Row) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Time, b.Time)) })
+	}
+	return rows
 }
 
 // Copy writes the segment with the newest rows. Their parts and versions stay, so the shard must not have been released.
@@ -269,7 +275,7 @@ func (s *Shard) Copy() {
 	require.NoError(s.t, err)
 	w.GroupRows = GroupRows
 	require.NoError(s.t, w.Append(&vector.Batch{Len: len(rows), Cols: s.columns(rows)[:columns]}))
-	w.Shard(segment.Shard{ID: s.ID, LastTS: s.Now(), Rows: uint32(len(rows)), Sorted: true})
+	w.Shard(segment.Shard{ID: s.ID, LastTS: s.Now(), Rows: uint32(len(rows)), Sorted: s.RunRows == 0})
 	_, err = w.Finish()
 	require.NoError(s.t, err)
 	require.NoError(s.t, w.Close())

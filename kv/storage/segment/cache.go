@@ -167,6 +167,7 @@ func (c *Cache) Chunk(r *Reader, id ID, h *Header, col schema.ColumnID, g int, d
 			if err := have.open(have.bytes, h, g, true); err != nil {
 				return err
 			}
+			have.Summarize()
 			have.size = len(stored) + have.Memory() + int(unsafe.Sizeof(Chunk{}))
 		}
 		have.header = h
