@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/golang/snappy"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
@@ -22,6 +24,9 @@ import (
 
 const generatedSeconds = 3 * 3600
 
+// subqueryOfArithmetic matches the queries whose series the engine may return in the order of a map.
+var subqueryOfArithmetic = regexp.MustCompile(`(\) ?[-+*/]|[-+*/]\().*\)\[\w+:`)
+
 // TestGenerated runs random queries with and without Precompute, on series that have resets, gaps,
 // staleness markers, late samples and extreme values. The answers must agree in every bit, in their
 // order and in their annotations. The smaller batches make Precompute split its work in every way.
@@ -30,6 +35,40 @@ func TestGenerated(t *testing.T) {
 	changed, answered := compareGenerated(t, r, randomSamples(r), 1500, func() string { return randomExpr(r, 3) })
 	require.Greater(t, changed, 800)
 	require.Greater(t, answered, 800)
+}
+
+// TestGeneratedArithmetic is TestGenerated for what Precompute does above the selectors: arithmetic, further
+// aggregations and subqueries.
+func TestGeneratedArithmetic(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	changed, answered := compareGenerated(t, r, randomSamples(r), 1500, func() string { return randomPanel(r, 1+r.IntN(3)) })
+	require.Greater(t, changed, 1000)
+	require.Greater(t, answered, 700)
+}
+
+// randomPanel only counts the results of arithmetic, because the engine would add or compare them in the order of a map.
+func randomPanel(r *rand.Rand, depth int) string {
+	inner := func() string { return "(" + randomPanel(r, r.IntN(depth)) + ")" }
+	scalar := func() string {
+		return pick(r, "8", "0", "-1.5", "NaN", "(1024 * 3 - 1)", "(2 ^ 3)", "time()", "scalar"+inner(), "(scalar"+inner()+" / 2)")
+	}
+	op := pick(r, "+", "-", "*", "/")
+	switch kind := r.IntN(6); {
+	case depth == 0:
+		return randomExpr(r, 0)
+	case kind == 0:
+		return inner() + op + scalar()
+	case kind == 1:
+		return scalar() + op + inner()
+	case kind == 2:
+		return inner() + op + pick(r, "", "", " on (host) ", " ignoring (zone) ", " on (__name__, host) ", " on () ", " on (host) group_left () ") + inner()
+	case kind == 3:
+		by := pick(r, "", " by (zone) ", " by (host) ", " without (zone) ")
+		return pick(r, "count"+by+inner(), pick(r, "sum", "avg", "min", "max")+by+"(last_over_time(("+randomExpr(r, 0)+")[1m:10s]))")
+	}
+	return pick(r, "max_over_time(", "min_over_time(", "avg_over_time(", "sum_over_time(", "last_over_time(", "first_over_time(", "count_over_time(",
+		"present_over_time(", "stddev_over_time(", "quantile_over_time(0.3, ", "quantile_over_time(-1, ", "rate(") +
+		inner() + pick(r, "[5m:]", "[100s:7s] offset 1m", "[10s:1m] offset -3s", "[3m:20s] @ 5000", "[2m:15s]") + ")"
 }
 
 // compareGenerated returns how many of the queries Precompute has changed, and how many have had series.
@@ -63,7 +102,11 @@ func compareGenerated(t *testing.T, r *rand.Rand, bodies [2][]byte, queries int,
 						changed++
 					}
 				}
-				lines = describe(prepared.Exec(t.Context()), text)
+				result := prepared.Exec(t.Context())
+				if v, ok := result.Value.(promql.Vector); ok && subqueryOfArithmetic.MatchString(text) {
+					slices.SortFunc(v, func(a, b promql.Sample) int { return labels.Compare(a.Metric, b.Metric) })
+				}
+				lines = describe(result, text)
 			}))
 			return lines
 		}
@@ -95,7 +138,7 @@ func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choic
 func randomSamples(r *rand.Rand) (bodies [2][]byte) {
 	for _, metric := range []string{"work_total", "load", "odd"} {
 		for i := range 6 {
-			labels := []string{"__name__", metric, "host", fmt.Sprint("h", i), "zone", fmt.Sprint("z", r.IntN(3))}
+			names := []string{"__name__", metric, "host", fmt.Sprint("h", i), "zone", fmt.Sprint("z", r.IntN(3))}
 			interval, total := pick(r, int64(5000), 15_000, 15_000, 70_000), 0.0
 			for at := r.Int64N(600) * 1000; at < generatedSeconds*1000; at += interval + pick(r, int64(0), 0, 0, 0, 1, -1) {
 				if total += r.Float64() * 100; metric != "work_total" || r.IntN(50) == 0 {
@@ -109,7 +152,7 @@ func randomSamples(r *rand.Rand) (bodies [2][]byte) {
 					v = math.Float64frombits(value.StaleNaN)
 				}
 				body := &bodies[pick(r, 0, 0, 0, 0, 0, 0, 0, 1)]
-				if *body = append(*body, sampletest.Series(at, v, labels...)...); r.IntN(60) == 0 {
+				if *body = append(*body, sampletest.Series(at, v, names...)...); r.IntN(60) == 0 {
 					at += r.Int64N(1200) * 1000
 				}
 			}

@@ -2,9 +2,7 @@ package query
 
 import (
 	"math"
-	"slices"
 
-	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/util/kahansum"
@@ -43,14 +41,9 @@ type cell struct {
 func newAggregator(e *parser.AggregateExpr, inputs []*series, steps int, reserve func(bytes int) error) (*aggregator, error) {
 	a := &aggregator{op: e.Op, steps: max(steps, 0), groupOf: make([]int, len(inputs))}
 	builder, known := labels.NewBuilder(labels.EmptyLabels()), map[string]int{}
-	names, keyOf := slices.Clone(e.Grouping), labels.Labels.BytesWithLabels
-	if e.Without {
-		names, keyOf = append(names, model.MetricNameLabel, model.MetricTypeLabel, model.MetricUnitLabel), labels.Labels.BytesWithoutLabels
-	}
-	slices.Sort(names)
-	var key []byte
+	names, keyOf := clauseNames(e.Grouping, e.Without), keyFunction(e.Grouping, e.Without)
 	for i, input := range inputs {
-		key = keyOf(input.labels, key, names...)
+		key := keyOf(input.labels)
 		group, ok := known[string(key)]
 		if !ok {
 			if builder.Reset(input.labels); e.Without {
@@ -116,24 +109,35 @@ func (a *aggregator) valueOf(c cell) float64 {
 	return c.value
 }
 
-// results returns the groups in the engine's order, which is that of their first inputs with a result.
-func (a *aggregator) results(w *windows, hasResult []bool, reserve func(bytes int) error) (groups []*series, err error) {
-	var points []point
+// order returns the groups that have results, in the engine's order. That is the order of their first inputs with a result.
+func (a *aggregator) order(hasResult []bool) (groups []int) {
+	isListed := make([]bool, len(a.groups))
 	for input, group := range a.groupOf {
-		s := a.groups[group]
-		if !hasResult[input] || s.points != nil {
-			continue
+		if hasResult[input] && !isListed[group] {
+			groups, isListed[group] = append(groups, group), true
 		}
-		points = points[:0]
-		for step, c := range a.cells[group*a.steps:][:a.steps] {
-			if c.count > 0 {
-				points = append(points, point{int64(step), a.valueOf(c)})
-			}
+	}
+	return groups
+}
+
+// appendPoints appends the results of a group, whose times are the numbers of their steps.
+func (a *aggregator) appendPoints(dst []point, group int) []point {
+	for step, c := range a.cells[group*a.steps:][:a.steps] {
+		if c.count > 0 {
+			dst = append(dst, point{int64(step), a.valueOf(c)})
 		}
-		if err := w.appendResult(s, points, reserve); err != nil {
+	}
+	return dst
+}
+
+// results returns the groups as series that the engine can select.
+func (a *aggregator) results(w *windows, hasResult []bool, reserve func(bytes int) error) (groups []*series, err error) {
+	points := make([]point, 0, a.steps)
+	for _, group := range a.order(hasResult) {
+		if err := w.appendResult(a.groups[group], a.appendPoints(points, group), reserve); err != nil {
 			return nil, err
 		}
-		groups = append(groups, s)
+		groups = append(groups, a.groups[group])
 	}
 	return groups, nil
 }

@@ -4,7 +4,8 @@
 //
 // A selector finds its series by their labels and its time range. Storage.Precompute then reads their
 // samples in batches, and keeps only what the engine needs: the results of range functions, of simple
-// aggregations, or the samples that the steps select. The selectors that it leaves to the engine load
+// aggregations, or the samples that the steps select. If those are few, it goes on with the arithmetic,
+// aggregations and subqueries above them. The selectors that it leaves to the engine load
 // all samples of their time range. Everything that a request holds counts against its memory budget.
 //
 // Rejected: another engine, which would have its own copy of each function and still read sample by

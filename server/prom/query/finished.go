@@ -21,28 +21,33 @@ func (s *Storage) finishedResult(statement *parser.EvalStmt) *promql.Result {
 	}
 	set, isComputed := s.selections[selector.LabelMatchers[0]]
 	w := newWindows(statement, selector)
-	if !isComputed || len(set.rest)*w.steps > s.batchSamples {
+	if !isComputed || set.hasHistograms() || len(set.rest)*w.steps > s.batchSamples {
 		return nil
 	}
 	matrix := make(promql.Matrix, 0, len(set.rest))
 	for _, input := range set.rest {
-		if input.histograms != nil {
-			return nil
-		}
-		floats, next := make([]promql.FPoint, 0, min(w.steps, len(input.points))), 0
-		for step := range w.steps {
-			end := w.timeOf(step) - w.offset
-			for next < len(input.points) && input.points[next].time <= end {
-				next++
-			}
-			if next > 0 && input.points[next-1].time > end-w.width && !isStale(input.points[next-1].value) {
-				floats = append(floats, promql.FPoint{T: w.timeOf(step), F: input.points[next-1].value})
-			}
-		}
+		floats := make([]promql.FPoint, 0, min(w.steps, len(input.points)))
+		w.selectSamples(input, func(step int, value float64) {
+			floats = append(floats, promql.FPoint{T: w.timeOf(step), F: value})
+		})
 		if len(floats) > 0 {
 			matrix = append(matrix, promql.Series{Metric: input.labels, Floats: floats})
 		}
 	}
 	sort.Sort(matrix)
 	return &promql.Result{Value: matrix, Warnings: set.warnings}
+}
+
+// selectSamples visits the steps at which the selector of w finds a value in a series of numbers.
+func (w *windows) selectSamples(input *series, visit func(step int, value float64)) {
+	points, next := input.points, 0
+	for step := range w.steps {
+		end := w.timeOf(step) - w.offset
+		for next < len(points) && points[next].time <= end {
+			next++
+		}
+		if next > 0 && points[next-1].time > end-w.width && !isStale(points[next-1].value) {
+			visit(step, points[next-1].value)
+		}
+	}
 }

@@ -42,7 +42,7 @@ func (p *precomputer) sumHistograms(ctx context.Context, w *windows) (*precomput
 	if w.counter == nil || w.aggregation == nil || w.aggregation.Op != parser.SUM {
 		return nil, errNeedsEngine
 	}
-	outputs, err := p.outputsOf(w)
+	outputs, err := outputsOf(w)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,8 @@ var errNeedsEngine = errors.New("the expression cannot be precomputed")
 // Precompute evaluates the selectors of a statement, together with the functions of their ranges and the
 // simple aggregations of those, and changes the statement to select the results from s. It holds only a
 // batch of samples at a time. The engine must then run the statement on s. Precompute may be called again
-// for another copy of the statement, and then reuses the results.
+// for another copy of the statement, and then reuses the results. Where those are small, it also
+// evaluates the arithmetic and the subqueries above them (combine.go).
 //
 // The @ modifier inside a subquery is left to the engine, and so are native histograms outside a sum of rates.
 func (s *Storage) Precompute(ctx context.Context, statement *parser.EvalStmt) error {
@@ -52,7 +53,7 @@ func (s *Storage) Precompute(ctx context.Context, statement *parser.EvalStmt) er
 		}
 		p.replace(w)
 	}
-	return nil
+	return p.combineAll(ctx)
 }
 
 // precomputer is one call of Precompute.
@@ -74,33 +75,39 @@ func (p *precomputer) visit(e *parser.Expr) {
 		w.place, p.matched = e, append(p.matched, w)
 		return
 	}
-	var children []*parser.Expr
 	switch n := (*e).(type) {
-	case *parser.AggregateExpr:
-		children = append(children, &n.Expr, &n.Param)
-	case *parser.BinaryExpr:
-		children = append(children, &n.LHS, &n.RHS)
 	case *parser.SubqueryExpr:
 		p.visitSubquery(n)
 	case *parser.StepInvariantExpr:
 		once := *p.statement
 		once.End = once.Start
 		p.visitAt(&n.Expr, &once)
+	}
+	for _, operand := range operandsOf(*e) {
+		p.visit(operand)
+	}
+}
+
+// operandsOf returns the children of an expression that have its steps, and that may be replaced by their results.
+func operandsOf(e parser.Expr) (operands []*parser.Expr) {
+	switch n := e.(type) {
+	case *parser.AggregateExpr:
+		return []*parser.Expr{&n.Expr, &n.Param}
+	case *parser.BinaryExpr:
+		return []*parser.Expr{&n.LHS, &n.RHS}
 	case *parser.ParenExpr:
-		children = append(children, &n.Expr)
+		return []*parser.Expr{&n.Expr}
 	case *parser.UnaryExpr:
-		children = append(children, &n.Expr)
+		return []*parser.Expr{&n.Expr}
 	case *parser.Call:
 		if n.Func.Name == "info" { // it makes a selection of its own from the syntax of its arguments
-			return
+			return nil
 		}
 		for i := range n.Args {
-			children = append(children, &n.Args[i])
+			operands = append(operands, &n.Args[i])
 		}
 	}
-	for _, child := range children {
-		p.visit(child)
-	}
+	return operands
 }
 
 // visitAt visits an expression that has other steps than its parent.
@@ -110,10 +117,21 @@ func (p *precomputer) visitAt(e *parser.Expr, steps *parser.EvalStmt) {
 	p.visit(e)
 }
 
-// visitSubquery visits the inside of a subquery. Its steps are the multiples of its interval that lie
-// between the start of the first outer step's range and the end of the last one's.
+// visitSubquery visits the inside of a subquery.
 func (p *precomputer) visitSubquery(s *parser.SubqueryExpr) {
-	inner := *p.statement
+	inner := subquerySteps(p.statement, s)
+	if inner == nil || s.Timestamp != nil && !p.canPin(*s.Timestamp, s.OriginalOffset) {
+		return
+	}
+	defer func(was bool) { p.isInSubquery = was }(p.isInSubquery)
+	p.isInSubquery = true
+	p.visitAt(&s.Expr, inner)
+}
+
+// subquerySteps returns the steps of a subquery, or nil if it has none. They are the multiples of its interval
+// that lie between the start of the first outer step's range and the end of the last one's.
+func subquerySteps(outer *parser.EvalStmt, s *parser.SubqueryExpr) *parser.EvalStmt {
+	inner := *outer
 	first, last := inner.Start.UnixMilli(), inner.End.UnixMilli()
 	last -= (last - first) % max(1, inner.Interval.Milliseconds())
 	if s.Timestamp != nil {
@@ -121,17 +139,15 @@ func (p *precomputer) visitSubquery(s *parser.SubqueryExpr) {
 	}
 	inner.Interval = cmp.Or(s.Step, subqueryStep)
 	interval, offset := inner.Interval.Milliseconds(), s.OriginalOffset.Milliseconds()
-	if interval <= 0 || s.Timestamp != nil && !p.canPin(*s.Timestamp, s.OriginalOffset) {
-		return
+	if interval <= 0 {
+		return nil
 	}
 	before := first - offset - s.Range.Milliseconds()
 	inner.Start, inner.End = time.UnixMilli(before-(before%interval+interval)%interval+interval), time.UnixMilli(last-offset)
 	if inner.Start.After(inner.End) {
-		return
+		return nil
 	}
-	defer func(was bool) { p.isInSubquery = was }(p.isInSubquery)
-	p.isInSubquery = true
-	p.visitAt(&s.Expr, &inner)
+	return &inner
 }
 
 // canPin reports whether an @ modifier is simply another offset. The engine computes that offset in
@@ -213,9 +229,9 @@ type precomputed struct {
 
 // selectResult returns an expression that selects a result. The parentheses keep functions such as
 // absent from treating it as a selector that the user has written.
-func (p *precomputer) selectResult(result *precomputed, replaced parser.Expr) parser.Expr {
+func (s *Storage) selectResult(result *precomputed, replaced parser.Expr) parser.Expr {
 	matcher := &labels.Matcher{Type: labels.MatchEqual, Name: model.MetricNameLabel}
-	p.selections[matcher] = result.set
+	s.selections[matcher] = result.set
 	position := replaced.PositionRange()
 	return &parser.ParenExpr{PosRange: position, Expr: &parser.VectorSelector{PosRange: position, LabelMatchers: []*labels.Matcher{matcher}}}
 }
@@ -262,7 +278,7 @@ func (p *precomputer) evaluateAll(ctx context.Context) error {
 
 // evaluate computes one result. isLoaded says that p.samples has all its samples.
 func (p *precomputer) evaluate(ctx context.Context, w *windows, isLoaded bool) (*precomputed, error) {
-	outputs, err := p.outputsOf(w)
+	outputs, err := outputsOf(w)
 	if err != nil {
 		return nil, err
 	}
@@ -304,20 +320,28 @@ func (p *precomputer) evaluate(ctx context.Context, w *windows, isLoaded bool) (
 
 // outputsOf returns an empty series for each input, with the labels of its result. Inputs whose results
 // have equal labels are left to the engine, which merges them or reports the conflict.
-func (p *precomputer) outputsOf(w *windows) ([]*series, error) {
+func outputsOf(w *windows) ([]*series, error) {
 	keepsName := w.call == nil || w.call.Func.Name == "last_over_time" || w.call.Func.Name == "first_over_time"
 	outputs, all := make([]*series, len(w.inputs)), make([]series, len(w.inputs))
-	hashes := make(map[uint64]struct{}, len(w.inputs))
 	for i, input := range w.inputs {
 		outputs[i], all[i].labels = &all[i], input.labels
 		if !keepsName {
 			all[i].labels = input.labels.DropReserved(schema.IsMetadataLabel)
 		}
-		if hashes[all[i].labels.Hash()] = struct{}{}; len(hashes) <= i {
-			return nil, errNeedsEngine
-		}
+	}
+	if mayCollide(outputs) {
+		return nil, errNeedsEngine
 	}
 	return outputs, nil
+}
+
+// mayCollide reports whether two series may have equal labels.
+func mayCollide(all []*series) bool {
+	hashes := make(map[uint64]struct{}, len(all))
+	for _, s := range all {
+		hashes[s.labels.Hash()] = struct{}{}
+	}
+	return len(hashes) < len(all)
 }
 
 // noteNonCounters adds the engine's hint about rates of metrics that are not named like counters.

@@ -92,6 +92,10 @@ func (s *seriesSet) At() storage.Series                { return s.current }
 func (s *seriesSet) Err() error                        { return nil }
 func (s *seriesSet) Warnings() annotations.Annotations { return s.warnings }
 
+func (s *seriesSet) hasHistograms() bool {
+	return slices.ContainsFunc(s.rest, func(one *series) bool { return one.histograms != nil })
+}
+
 func (s *seriesSet) Next() bool {
 	if len(s.rest) == 0 {
 		return false

@@ -54,6 +54,8 @@ type windows struct {
 	constants []promql.Vector
 	// counter is nil unless the function is rate or increase.
 	counter *counterRange
+	// shortcut, unless nil, replaces function.
+	shortcut shortcut
 	// density estimates the samples of one series in a millisecond.
 	density float64
 	// points, matrix and helper are reused for each series.
@@ -71,13 +73,17 @@ func newWindows(s *parser.EvalStmt, selector *parser.VectorSelector) *windows {
 		selector: selector, start: s.Start.UnixMilli(), interval: max(1, s.Interval.Milliseconds()),
 		offset: selector.Offset.Milliseconds(), width: s.LookbackDelta.Milliseconds(), density: 1 / float64(usualInterval.Milliseconds()),
 	}
-	w.steps = int((s.End.UnixMilli()-w.start)/w.interval) + 1
+	w.steps = stepsOf(s)
 	return w
+}
+
+func stepsOf(s *parser.EvalStmt) int {
+	return int((s.End.UnixMilli()-s.Start.UnixMilli())/max(1, s.Interval.Milliseconds())) + 1
 }
 
 func (w *windows) setFunction(call *parser.Call, width time.Duration, constants []float64) {
 	w.call, w.function, w.width, w.matrix = call, promql.FunctionCalls[call.Func.Name], width.Milliseconds(), make(promql.Matrix, 1)
-	w.counter = newCounterRange(call.Func.Name, width, w.selector.Offset)
+	w.counter, w.shortcut = newCounterRange(call.Func.Name, width, w.selector.Offset), shortcutFor(call.Func.Name)
 	for _, c := range constants {
 		w.constants = append(w.constants, promql.Vector{{F: c}})
 	}
@@ -204,8 +210,14 @@ func (w *windows) evaluate(ctx context.Context, input int, samples []promql.FPoi
 	return w.emit(input, w.points)
 }
 
-// apply calls Prometheus's own function for one window, so the arithmetic is exactly the engine's.
+// apply evaluates one window. But for the shortcuts it calls Prometheus's own function, so the arithmetic is exactly the engine's.
 func (w *windows) apply(step int, window []promql.FPoint) {
+	if w.shortcut != nil {
+		if result, ok := w.shortcut(window); ok {
+			w.points = append(w.points, point{int64(step), result})
+		}
+		return
+	}
 	w.matrix[0].Floats, w.helper.Ts = window, w.timeOf(step)
 	result, warnings := w.function(w.constants, w.matrix, w.call.Args, &w.helper)
 	if len(warnings) > 0 {
