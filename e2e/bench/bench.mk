@@ -17,7 +17,7 @@ MILLIONS ?= 10
 VICTORIA_METRICS ?= victoria-metrics
 
 # The benchmarks measure the binary as it is shipped. Most compare it with PostgreSQL, which deps installs.
-bench: $(if $(filter jobs prometheus operators idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
+bench: $(if $(filter jobs prometheus panels operators idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
 	$(if $(bench.$(NAME)),,$(error no benchmark has the name $(NAME); make help lists them))
 	FASTI_BUILD=release FLIGHTS="$(FLIGHTS)" $(GO) test $(bench.$(NAME)) -v -count 1 -timeout 24h
 	$(if $(filter all,$(NAME)),$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...)
@@ -39,6 +39,8 @@ bench.jobs = $(report) -run TestJobsBesideCommits
 ### prometheus: dashboards and alerts among ended series, and remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out); HISTORY has further flags
 bench.prometheus = ./e2e/bench -run 'TestPrometheus(Rates|Dashboards)' -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
 	-prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)' $(HISTORY)
+### panels: PromQL with regular expressions, irate and subqueries, for one host and 150 series, beside the binary PROMETHEUS
+bench.panels = ./e2e/bench -run TestPrometheusPanels -fleet-cache $(CACHE) -prometheus '$(PROMETHEUS)'
 ### queue: a broker's statements on BACKLOG messages, each workload for SPAN
 bench.queue = $(report) -run 'TestBroker|TestQueueCliffs|TestReplicatedQueue' -queue-cliffs -queue-rows $(BACKLOG) -queue-span $(SPAN)
 ### cycle: Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk

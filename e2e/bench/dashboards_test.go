@@ -19,12 +19,12 @@ import (
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )
 
-var endedFlag = flag.Int("ended-series", 50_000, "the series that have ended days before the queries of TestPrometheusDashboards")
+var endedFlag = flag.Int("ended-series", 50_000, "the series that have ended days before the queries of the dashboards and panels")
 
 const dashboardSeries, dashboardScrapes = 24_000, 240
 
-// dashboardKind is queries that are timed together. X and Y stand for two neighbouring counters, and H for
-// the matchers of one host. All three change from one pass to the next.
+// dashboardKind is queries that are timed together. X and Y stand for two neighbouring counters, H for
+// the matchers of one host, and R for the same as regular expressions. All change from one pass to the next.
 type dashboardKind struct {
 	name, route string
 	queries     []string
@@ -46,32 +46,66 @@ var dashboardKinds = []dashboardKind{
 	{"Quantiles of native histograms", "query_range", []string{"histogram_quantile(0.9, sum(rate(latency[5m])))", "histogram_quantile(0.9, rate(latency{H}[5m]))"}},
 }
 
+// panelHosts gives each metric of the panels 150 series.
+const panelHosts, panelSeries = 75, 36_000
+
+var panelKinds = []dashboardKind{
+	{"One host", "query_range", []string{
+		"X{R,mode=~'mode[01]'}", "irate(X{R}[5m])", "irate(Y{R,mode!~'tmp.*|nfs'}[5m]) * 8", "100 - X{R} / Y{R} * 100",
+		"sum by (mode) (irate(X{R}[5m])) / scalar(count(count by (mode) (X{R})))", "max_over_time(irate(X{R}[1m])[10m:1m])",
+	}},
+	{"150 series", "query_range", []string{
+		"irate(X{instance=~'host-.*'}[5m])", "sum by (instance) (irate(X{job=~'sh.+'}[5m]))", "quantile(0.9, rate(X{mode=~'mode.'}[5m]))",
+		"sum by (namespace) (irate(X{mode=~'mode.'}[5m]) / irate(Y{mode=~'mode.'}[5m]))",
+		"max_over_time(sum(irate(X{pod=~'shop-.*'}[5m]))[10m:1m])", "max(max_over_time(irate(X{pod=~'shop-.*'}[1m])[10m:1m]))",
+	}},
+}
+
+// TestPrometheusPanels is TestPrometheusDashboards for panels with regular expressions, irate and subqueries.
+func TestPrometheusPanels(t *testing.T) {
+	gotest.Slow(t)
+	b := startDashboards(t, panelHosts, panelSeries)
+	for _, s := range b.stores {
+		timeCall(s.pack)
+		s.awaitIdle(t)
+	}
+	b.reportAll(t, panelKinds)
+}
+
 // TestPrometheusDashboards times what dashboards and rulers ask, on an hour of samples and many ended
 // series, at rest and between further writes. Fasti's answers must be Prometheus's.
 func TestPrometheusDashboards(t *testing.T) {
 	gotest.Slow(t)
+	b := startDashboards(t, fleetHosts, dashboardSeries)
+	time.Sleep(30 * time.Second)
+	first := dashboardKind{"Panels of all hosts, each for the first time", "query_range", []string{"sum by (mode) (rate(X[5m]))"}}
+	b.measure(t, first, 70, false).report(t, first.name)
+	b.reportAll(t, dashboardKinds)
+}
+
+// startDashboards loads both servers, and prints the head of the table.
+func startDashboards(t *testing.T, hosts, series int) *dashboardBench {
 	if *prometheusFlag == "" {
-		t.Skip("make bench NAME=prometheus runs it")
+		t.Skip("make bench runs it")
 	}
 	b := &dashboardBench{
-		fleet:  newFleet(dashboardSeries, time.Now().Add(-dashboardScrapes*scrapeInterval)),
+		fleet:  newFleet(hosts, series, time.Now().Add(-dashboardScrapes*scrapeInterval)),
 		stores: [2]metricStore{startPrometheus(t), startFastiStore(t)}, newest: dashboardScrapes - 1,
 	}
 	for _, s := range b.stores {
 		loadDashboards(t, s, b.fleet)
 	}
 	printf(t, "\n| Mean ms | Fasti | Prometheus | Speed ÷ Prometheus's |\n| --- | ---: | ---: | ---: |\n")
-	report := func(name string, took dashboardTimes) {
-		printf(t, "| %s | %.2f | %.2f | %.2f |\n", name, millis(took[1]), millis(took[0]), took.ratio())
+	return b
+}
+
+// reportAll prints a row for each kind at rest, and then one between writes.
+func (b *dashboardBench) reportAll(t *testing.T, kinds []dashboardKind) {
+	for _, k := range kinds {
+		b.medianRound(t, k, false).report(t, k.name)
 	}
-	time.Sleep(30 * time.Second)
-	first := dashboardKind{"Panels of all hosts, each for the first time", "query_range", []string{"sum by (mode) (rate(X[5m]))"}}
-	report(first.name, b.measure(t, first, 70, false))
-	for _, k := range dashboardKinds {
-		report(k.name, b.medianRound(t, k, false))
-	}
-	for _, k := range dashboardKinds {
-		report(k.name+", between writes", b.medianRound(t, k, true))
+	for _, k := range kinds {
+		b.medianRound(t, k, true).report(t, k.name+", between writes")
 	}
 }
 
@@ -86,6 +120,10 @@ type dashboardBench struct {
 type dashboardTimes [2]time.Duration
 
 func (d dashboardTimes) ratio() float64 { return float64(d[0]) / float64(d[1]) }
+
+func (d dashboardTimes) report(t *testing.T, name string) {
+	printf(t, "| %s | %.2f | %.2f | %.2f |\n", name, millis(d[1]), millis(d[0]), d.ratio())
+}
 
 func (b *dashboardBench) medianRound(t *testing.T, k dashboardKind, writes bool) dashboardTimes {
 	pass := b.measure(t, k, 10, false)[0] * time.Duration(len(k.queries))
@@ -104,7 +142,7 @@ func (b *dashboardBench) measure(t *testing.T, k dashboardKind, passes int, writ
 	if writes {
 		b.newest++
 		requests = append(requests, latencyRequest(b.fleet, b.newest))
-		for from := 0; from < dashboardSeries; from += fleetBatch {
+		for from := 0; from < len(b.fleet.labels); from += fleetBatch {
 			requests = append(requests, b.fleet.request(from, b.newest))
 		}
 	}
@@ -127,7 +165,8 @@ func (b *dashboardBench) measure(t *testing.T, k dashboardKind, passes int, writ
 
 func (b *dashboardBench) ask(t *testing.T, s metricStore, k dashboardKind, pass int) (answers [][]byte) {
 	f := b.fleet
-	names := strings.NewReplacer("X", f.counter(1+pass%70), "Y", f.counter(2+pass%70), "H", fmt.Sprintf("job='shop',instance='host-%d:9100'", pass%fleetHosts))
+	names := strings.NewReplacer("X", f.counter(1+pass%70), "Y", f.counter(2+pass%70),
+		"H", fmt.Sprintf("job='shop',instance='host-%d:9100'", pass%f.hosts), "R", fmt.Sprintf("job=~'sh.+',instance=~'host-%d:.*'", pass%f.hosts))
 	start, end, parameter := f.timeOf(b.newest+1-dashboardScrapes).Unix(), f.timeOf(b.newest).Unix(), "query"
 	if strings.HasPrefix(k.route, "label") {
 		parameter = "match[]"
@@ -181,7 +220,7 @@ func (s metricStore) write(t *testing.T, request []byte) {
 // latencyRequest returns a request with one scrape of each host's histogram.
 func latencyRequest(f fleet, scrape int) []byte {
 	var body []byte
-	for host := range fleetHosts {
+	for host := range f.hosts {
 		body = append(body, sampletest.HistogramSeries(latencyAt(f, host, scrape), "__name__", "latency", "instance", fmt.Sprintf("host-%d:9100", host), "job", "shop")...)
 	}
 	return snappy.Encode(nil, body)

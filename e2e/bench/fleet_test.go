@@ -34,15 +34,15 @@ const (
 // series of every metric. A third of the metrics are constants, a third counters and a third gauges.
 // The two series of a counter are also the buckets of a histogram.
 type fleet struct {
-	metrics int
+	hosts, metrics int
 	// labels has the encoded labels of each series, host by host.
 	labels []string
 	// first is the time of scrape 0.
 	first time.Time
 }
 
-func newFleet(series int, first time.Time) fleet {
-	f := fleet{metrics: series / (2 * fleetHosts), first: first.Truncate(time.Second)}
+func newFleet(hosts, series int, first time.Time) fleet {
+	f := fleet{hosts: hosts, metrics: series / (2 * hosts), first: first.Truncate(time.Second)}
 	for i := range series {
 		host, metric, bound := i/(2*f.metrics), i/2%f.metrics, ""
 		if metric%3 == 1 {

@@ -119,7 +119,7 @@ func (b *fleetBench) measureFleet(t *testing.T, starters []func(*testing.T) metr
 	var packers []func()
 	for _, start := range starters {
 		s := start(t)
-		f := newFleet(*seriesFlag, time.Now().Add(-time.Duration(scrapes+40)*scrapeInterval))
+		f := newFleet(fleetHosts, *seriesFlag, time.Now().Add(-time.Duration(scrapes+40)*scrapeInterval))
 		if s.name == "Fasti" {
 			// The scrapes are sent faster than they were taken. They must lie in the current slice, which begins
 			// with the table, because older slices are packed within seconds.
@@ -217,7 +217,7 @@ func (b *fleetBench) timeAlerts(t *testing.T, s *loadedStore) []time.Duration {
 func (b *fleetBench) measureHistory(t *testing.T, starters []func(*testing.T) metricStore) {
 	const day, steps = int(24 * time.Hour / scrapeInterval), 1440
 	end := *historyDaysFlag * day
-	f := newFleet(*historySeriesFlag, time.Now().Add(-time.Duration(end)*scrapeInterval))
+	f := newFleet(fleetHosts, *historySeriesFlag, time.Now().Add(-time.Duration(end)*scrapeInterval))
 	var stores []*loadedStore
 	for _, start := range starters {
 		s := start(t)
