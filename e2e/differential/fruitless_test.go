@@ -64,6 +64,31 @@ func TestFruitlessWalkGivesWay(t *testing.T) {
 	require.Zero(t, b.differences)
 }
 
+// A walk that finds nothing wastes a small part of the cost of the scan that follows, also if it locks its rows or
+// reads only the index. One that has found some rows by then locks and returns each of them once.
+func TestFruitlessWalkIsShort(t *testing.T) {
+	gotest.Slow(t)
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
+	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, queue int, due int, rank int); CREATE INDEX ON jobs (due); CREATE INDEX ON jobs (rank, queue);
+		INSERT INTO jobs SELECT g, CASE WHEN g % 14000 = 3 THEN 0 ELSE 1 + g % 50 END, g / 2, g FROM generate_series(1, 60000) g;
+		CREATE TABLE queues (id int PRIMARY KEY, paused bool); INSERT INTO queues SELECT g, g > 0 FROM generate_series(0, 50) g`)
+	b.both("ANALYZE")
+	const running = " FROM jobs WHERE queue NOT IN (SELECT id FROM queues WHERE paused) "
+	for query, walked := range map[string]string{
+		"SELECT id" + running + "ORDER BY due LIMIT 10":                          `\d{1,3}`,
+		"SELECT rank" + running + "ORDER BY rank LIMIT 10":                       `\d{1,4}`,
+		"SELECT id" + running + "ORDER BY due LIMIT 10 FOR UPDATE":               `1?\d{1,4}`,
+		"SELECT id" + running + "ORDER BY due, id LIMIT 4 FOR SHARE SKIP LOCKED": `1?\d{1,4}`,
+	} {
+		b.check(query)
+		require.Regexp(t, `(?s)Branch Taken: 1, 2.*using jobs_\w+ on jobs *\(actual rows=`+walked+" ", analyzed(t, b.ours, query), query)
+	}
+	// The lease moves its first row ahead of the walk before the scan takes over.
+	b.check("WITH leased AS (UPDATE jobs SET due = due + 100000 WHERE id IN (SELECT id" + running +
+		"ORDER BY due LIMIT 10 FOR UPDATE SKIP LOCKED) RETURNING id, due) SELECT * FROM leased ORDER BY id")
+	require.Zero(t, b.differences)
+}
+
 // The subqueries that read a stored position bound the search for the next page.
 func TestPagesAfterStoredPositions(t *testing.T) {
 	gotest.Slow(t)

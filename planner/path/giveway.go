@@ -8,12 +8,16 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 )
 
-// This file bounds the cost of a walk: a plan that follows an index and fetches each row, in the hope of finding the
-// first rows of an order soon. If few rows pass its conditions or joins, it costs many times more than a scan and a
+// This file bounds the cost of a walk: a plan that follows an index, and usually fetches each row, in the hope of finding
+// the first rows of an order soon. If few rows pass its conditions or joins, it costs many times more than a scan and a
 // sort. So every rule that leaves out a sort passes its plan through giveWay.
 
-// maxWalked bounds the Most of a walk.
-const maxWalked = 1 << 30
+const (
+	// maxWalked bounds the Most of a walk.
+	maxWalked = 1 << 30
+	// byColumnSpread is how many times quicker than packedRowCost a scan of a few cached columns can be.
+	byColumnSpread = 3
+)
 
 // giveWay returns a plan that runs walk until it has cost about as much as the sort would, and then lets the sort go
 // on. walk is the plan of the sort's input for the goal g, and has all its keys. Other plans are returned as they are.
@@ -21,13 +25,28 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 	scan, mayDrop := drivingScan(walk.node)
 	// Without a limit of its own, the sort has a consumer that may read much further than it was expected to.
 	mayGoFar := mayDrop || sort.Limit < 0 && sort.Count == nil
-	if scan == nil || !mayGoFar || !g.isLimited() || g.isLocking || !fetchesInOrder(scan) || len(walk.feeds) > 0 {
+	if scan == nil || !mayGoFar || !g.isLimited() || !walksIndex(scan) || len(walk.feeds) > 0 {
 		return walk
 	}
+	stepCost, scannedCost := float64(entryCost+fetchCost), float64(packedRowCost)
+	if covers(scan, scan.Table.Index(scan.Path.Index)) {
+		if !mayDrop { // reading all entries costs about as much as sorting the rows
+			return walk
+		}
+		stepCost = entryCost
+	}
+	isVersions := g.isLocking || scan.ColumnID(physical.LocatorColumn) != 0
+	if isVersions {
+		// A lease without joins runs as a whole at the leader of its rows, which needs a plain plan.
+		if isLinear(sort) {
+			return walk
+		}
+		scannedCost = versionRowCost
+	}
 	// The estimate of a narrow scan may be far too low, and the table may have grown.
-	scanCost := max(c.Tables.TableRows(scan.Table), assumedRows) * packedRowCost
+	scanCost := max(c.Tables.TableRows(scan.Table), assumedRows) * scannedCost
 	// The doubling batches of the walk may run twice as far as they are allowed to.
-	walked := func(cost float64) int { return powerOfTwo(max(cost/(entryCost+fetchCost)/2, 2*g.rows), maxWalked) }
+	walked := func(cost float64) int { return powerOfTwo(max(cost/stepCost/2, 2*g.rows), maxWalked) }
 	isShort := isLinear(sort) && walk.rows.High > 0 && walk.rows.High <= float64(walked(scanCost))
 	// A second Choose inside would double the size of the plan for each level of subqueries.
 	if isShort || givesWay(walk.node) || !isRepeatable(sort) || !c.mayTry() {
@@ -37,8 +56,12 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 	if len(all.feeds) > 0 || givesWay(all.node) {
 		return walk
 	}
+	most := walked(max(scanCost, all.cost))
+	if !isVersions {
+		most = walked(scanCost / byColumnSpread)
+	}
 	late := sort.With([]logical.Node{all.node})
-	walk.node = &logical.Choose{Branches: []logical.Node{walk.node, late}, Most: walked(max(scanCost, all.cost)), Order: sort.Keys, GivesWay: true}
+	walk.node = &logical.Choose{Branches: []logical.Node{walk.node, late}, Most: most, Order: sort.Keys, GivesWay: true}
 	return walk
 }
 
@@ -81,16 +104,12 @@ func drivingScan(n logical.Node) (_ *logical.Scan, mayDrop bool) {
 	return scan, mayDrop || below
 }
 
-// fetchesInOrder reports whether a scan looks up the row of each entry of an index, for a statement that only reads.
-func fetchesInOrder(n *logical.Scan) bool {
+// walksIndex reports whether a scan reads the entries of an index one by one, in their order.
+func walksIndex(n *logical.Scan) bool {
 	path := &n.Path
-	// Rows that are locked or changed are read as versions either way, and a lease needs a plain plan to run at its leader.
-	if path.Order.By != physical.IndexOrder || path.Order.Groups > 0 || n.ColumnID(physical.LocatorColumn) != 0 {
-		return false
-	}
-	// So does a search of one hash partition.
+	// A search of one hash partition needs a plain plan to run at its leader.
 	isConfined := len(n.Table.PartitionBy) > 0 && len(path.IndexSpans) > 0 && path.IndexSpans[0].Fixed() > 0
-	return !isConfined && !covers(n, n.Table.Index(path.Index))
+	return path.Order.By == physical.IndexOrder && path.Order.Groups == 0 && !isConfined
 }
 
 // keepsAllEntries reports whether the spans and the predicate of a scan's index, or the spans of its ordered primary key, say all that its filter does.
