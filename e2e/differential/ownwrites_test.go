@@ -97,3 +97,41 @@ func TestSeriesInLongTransaction(t *testing.T) {
 	}
 	require.Zero(t, b.differences)
 }
+
+// The first or last rows of a series in a table with a key are found among the stored rows and the transaction's own,
+// without examining the others.
+func TestKeyedSeriesInLongTransaction(t *testing.T) {
+	gotest.Slow(t)
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
+	for _, key := range []string{"PRIMARY KEY (device, ts)", "PRIMARY KEY (device, ts, n)", "UNIQUE (device, ts)"} {
+		b.both(`DROP TABLE IF EXISTS meter; CREATE TABLE meter (ts timestamptz, device text, n int, ` + key + `);
+			INSERT INTO meter SELECT timestamptz '2025-01-01' + g * interval '1 s', g % 2, g FROM generate_series(1, 2000) g`)
+		b.both("VACUUM meter")
+		b.both("BEGIN")
+		for i := 1; i <= 120; i++ {
+			b.both(fmt.Sprintf(`INSERT INTO meter SELECT timestamptz '2025-01-01' + g * 37 %% 2100 * interval '1 s' + g * interval '1 us', g %% 2, g
+				FROM generate_series(%d, %d) g`, 2000+10*i, 2009+10*i))
+			b.both([]string{
+				fmt.Sprint("UPDATE meter SET ts = ts + interval '5.5 s' WHERE n = ", 1990+i*7),
+				"SAVEPOINT s; DELETE FROM meter WHERE n % 5 = 1 OR ts > '2025-01-01 00:33'",
+				"ROLLBACK TO s; RELEASE s",
+			}[(i-1)%3])
+			from, at := fmt.Sprintf("SELECT ts, n FROM meter WHERE device = '%d'", i%2), fmt.Sprintf("timestamptz '2025-01-01' + interval '%d s'", 17*i)
+			b.check(from + " ORDER BY ts DESC LIMIT 9")
+			b.check(from + " AND ts <= " + at + " ORDER BY ts DESC LIMIT 1")
+			b.check(from + " AND ts >= " + at + " AND n % 7 = 0 ORDER BY ts LIMIT 60")
+		}
+		b.both("INSERT INTO meter SELECT timestamptz '2026-01-01' + g * interval '1 us', '1', g FROM generate_series(1, 10000) g")
+		for _, rest := range []string{
+			"ts > '2025-12-01' ORDER BY ts DESC", "ts < '2026-01-01 00:00:00.005' ORDER BY ts DESC", "ts > '2026-01-01 00:00:00.005' ORDER BY ts",
+		} {
+			query := "SELECT n FROM meter WHERE device = '1' AND " + rest + " LIMIT 1"
+			for range 100 { // the writes are indexed only after some scans
+				b.check(query)
+			}
+			checkExamined(t, b, query, 100)
+		}
+		b.both("COMMIT")
+	}
+	require.Zero(t, b.differences)
+}

@@ -35,8 +35,10 @@ type writtenColumns struct {
 	byVersions bool
 	// lo and hi are the bounds from KeepTimes.
 	lo, hi int64
-	// piece bounds the next morsel of inserted rows. It is 0 before BestFirst.
+	// piece bounds the next morsel of inserted rows, or the writes of the next step of series. It is 0 before BestFirst.
 	piece int
+	// series is what is left of a unit that is read by time. Its unit is nil for other units.
+	series writtenSeries
 }
 
 // firstPiece is how many inserted rows come first under BestFirst. The sort has to refuse one of them before
@@ -46,6 +48,9 @@ const firstPiece = 4
 func (w *writtenColumns) Seek(units []read.Unit) (err error) {
 	s, u := w.versions.scan, &units[0]
 	w.versions.inserted, w.piece = nil, min(w.piece, firstPiece)
+	if ok, err := w.beginSeries(u); ok || err != nil {
+		return err
+	}
 	if w.byVersions, err = s.beginsWithDeletion(s.own[u.Group], u, false); err != nil {
 		return err
 	}
@@ -57,6 +62,9 @@ func (w *writtenColumns) Seek(units []read.Unit) (err error) {
 }
 
 func (w *writtenColumns) Next() (read.Morsel, error) {
+	if w.series.unit != nil {
+		return w.nextOfSeries()
+	}
 	if w.byVersions {
 		return w.versions.Next()
 	}
