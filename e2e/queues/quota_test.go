@@ -83,6 +83,32 @@ func TestQuotaCountsOwnRows(t *testing.T) {
 	require.Equal(t, "0A000", attempt(t, fastitest.Start(t, "--in-memory", "--hold-level").Connect(t), create))
 }
 
+// Updates that lengthen rows count, and fail once the table is full. Leases go on, and shorter rows make room again.
+func TestQuotaCountsUpdates(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--data", t.TempDir())
+	conn := suite.Connect(t)
+	exec(t, conn, create+"; ALTER TABLE messages ADD owner text; INSERT INTO messages (body) SELECT '' FROM generate_series(1, 10000)")
+	require.Equal(t, "53400", attempt(t, conn, "UPDATE messages SET body = repeat('x', 1000)"))
+	require.Equal(t, "53400", attempt(t, conn, "UPDATE messages SET body = repeat('x', 200)"))
+	exec(t, conn, "UPDATE messages SET body = repeat('x', 20000) WHERE id <= 100")
+	awaitSend(t, conn, "53400")
+	suite.Crash(t)
+	conn = suite.Connect(t)
+	awaitSend(t, conn, "53400")
+	for _, sql := range []string{
+		"UPDATE messages SET body = body || 'y' WHERE id = 1", "UPDATE messages SET id = -id, body = repeat('x', 300) WHERE id = 500",
+		"INSERT INTO messages VALUES (500, 0, repeat('x', 300)) ON CONFLICT (id) DO UPDATE SET body = excluded.body",
+		"MERGE INTO messages USING (SELECT) s ON id = 500 WHEN MATCHED THEN UPDATE SET owner = repeat('x', 300)",
+	} {
+		require.Equal(t, "53400", attempt(t, conn, sql), sql)
+	}
+	exec(t, conn, "UPDATE messages SET owner = gen_random_uuid() WHERE id IN (SELECT id FROM messages ORDER BY id LIMIT 200 FOR UPDATE SKIP LOCKED)")
+	exec(t, conn, "UPDATE messages SET body = NULL WHERE id <= 100")
+	awaitSend(t, conn, "")
+}
+
 // A full table comes back whole and with its quota from a dump, a backup and undrop. The settings of a dump free only the owner.
 func TestQuotaInCopies(t *testing.T) {
 	gotest.Slow(t)

@@ -247,6 +247,7 @@ func (w *table) put(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKin
 		before := ws.Len()
 		ws.Begin(shard, w.seenAt())
 		w.announce(ws, shard, n, w.loadedTimes(kind, rows[:n]))
+		ws.NoteGrowth(w.growthOf(rows[:n]))
 		w.enc.AppendWrites(ws, kind, check, rows[:n], size, ids)
 		if err := l.Wrote(ws, before); err != nil {
 			return err

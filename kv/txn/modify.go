@@ -214,7 +214,10 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 	if err := t.nesting.noteChanges(locators, rows, false); err != nil {
 		return err
 	}
-	err = w.update(ctx, locators, b, old, rows)
+	if err = w.measureGrowth(ctx, locators, b, old); err == nil {
+		err = w.update(ctx, locators, b, old, rows)
+	}
+	w.growth = w.growth[:0]
 	if locked && err == nil && !t.RowLocks.unlocked && !w.removedRows && w.route.KeyCheck == layout.InRowPlace && !tbl.Sliced() {
 		w.lastUpdated = append(w.lastUpdated[:0], w.enc.Key(int(rows[len(rows)-1]))...)
 	}
@@ -335,6 +338,7 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 	if len(move) == 0 {
 		return w.recordSlices(ctx) // a row may have changed its slice within a merged shard
 	}
+	w.growth = w.growth[:0] // a row that moves is counted as a new one
 	return w.move(ctx, own, locators, b.Cols, move, ids)
 }
 

@@ -49,7 +49,7 @@ type Txn struct {
 	Swept []schema.TableID
 	// IsExempt, unless nil, reports whether the transaction may exceed the MaxSize of a table.
 	IsExempt func(*schema.Table) bool
-	// added has the bytes that it has inserted into each storage with a MaxSize, since it was last rolled back in part.
+	// added has the bytes that it has added to each storage with a MaxSize, since it was last rolled back in part.
 	added map[schema.TableID]int64
 
 	db *DB
@@ -263,6 +263,8 @@ type table struct {
 	removedRows bool
 	// lastUpdated is the key of a row that the transaction has locked and updated, or empty; see holdsOwnRow.
 	lastUpdated []byte
+	// growth has, by row, how many bytes the running Update adds to a table with a MaxSize. It is empty otherwise.
+	growth []int64
 	// times covers the rows that the transaction has written.
 	times ownTimes
 	// oldTime is the time column of the rows that are being updated or deleted, nil if it is unknown.

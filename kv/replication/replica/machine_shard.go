@@ -285,6 +285,7 @@ func (m *machine) touch(s *shard, w *mvcc.Write, ts schema.Timestamp) {
 		m.rowLog.note(s, w, ts)
 	}
 	s.addRows += w.Delta()
+	s.addBytes += w.Growth
 	s.addChurn++
 	s.addTS = max(s.addTS, ts)
 	size := keys.RowOffset + len(w.Key) + keys.VersionLen + len(w.Value)

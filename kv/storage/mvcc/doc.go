@@ -125,6 +125,8 @@
 // 0x0f, the number of row writes after it that it covers, u32 LE, and their first and last time,
 // i64 LE each. Iterators skip the hint and report it through Writes.Times.
 //
+// From cluster level 16, a write may have a prefix (WriteSet.NoteGrowth): the byte 0x0e and a varint.
+//
 // # Invariants
 //
 //   - M1: the result of a scan at R depends only on the versions at or below R. A Collector removes

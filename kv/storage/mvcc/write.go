@@ -58,6 +58,8 @@ type Write struct {
 	Index bool
 	Key   []byte // row key or entry, without group, shard and version
 	Value []byte // empty unless Kind.HasValue
+	// Growth is what WriteSet.NoteGrowth has attached to the write.
+	Growth int64
 }
 
 // Delta returns by how much the write changes the shard's count of rows.

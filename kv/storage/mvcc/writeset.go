@@ -112,6 +112,18 @@ func (w *WriteSet) AddEntry(k WriteKind, c Check, key, value []byte) {
 	w.add(byte(k)|byte(c)<<4|indexBit, k, key, value)
 }
 
+// growthOp begins the prefix that NoteGrowth gives a write. No WriteKind has this number.
+const growthOp = 0x0e
+
+// NoteGrowth says by how many bytes the next writes lengthen the rows that they replace, which the replicas
+// cannot tell without reading those. The caller must then add a write to the open block.
+func (w *WriteSet) NoteGrowth(bytes int64) {
+	if bytes != 0 {
+		w.buf = binary.AppendVarint(append(w.buf, growthOp), bytes)
+		w.added(0)
+	}
+}
+
 func (w *WriteSet) add(op byte, k WriteKind, key, value []byte) {
 	invariants.Check(k.HasValue() == (len(value) > 0), "mvcc: %v with a value of %d bytes", k, len(value))
 	w.buf = append(w.buf, op)
@@ -264,6 +276,13 @@ func (it *Writes) Next() bool {
 	}
 	if it.pos < len(it.block) && it.block[it.pos] == timeHintOp && !it.skipTimeHint() {
 		return false
+	}
+	if it.Write.Growth = 0; it.pos < len(it.block) && it.block[it.pos] == growthOp {
+		growth, n := binary.Varint(it.block[it.pos+1:])
+		if n <= 0 {
+			return it.fail("growth without a number")
+		}
+		it.Write.Growth, it.pos = growth, it.pos+1+n
 	}
 	n, err := decodeWrite(it.block[it.pos:], &it.Write)
 	if err != "" {

@@ -31,8 +31,8 @@ const (
 	MaxKey = replica.MaxInline
 )
 
-// BlockRoom is more than the heads of a set, a block and a write take, with a time hint.
-const BlockRoom = 64
+// BlockRoom is more than the heads of a set, a block and a write take, with a time hint and a growth.
+const BlockRoom = 80
 
 // chunk is a part of a transaction's writes in one group. Once sealed it changes no
 // more, but for giving up its memory after it was staged.
