@@ -107,16 +107,21 @@ func TestPointWithoutTag(t *testing.T) {
 	}
 }
 
-// TestFullTable sends points to a table beyond its quota. Only those are rejected.
+// TestFullTable sends points to a table beyond its quota. The sender is told to keep them, and its other points are stored meanwhile.
 func TestFullTable(t *testing.T) {
 	gotest.Slow(t)
 	c := start(t)
 	c.post(204, "/write", "cpu v=1")
 	c.exec("ALTER TABLE cpu SET (max_size = '1B')")
 	c.exec("ANALYZE") // publishes the size
-	answer := c.post(400, "/write", "cpu v=1\nmem v=1")
-	require.Contains(t, answer, "stored=1 dropped=1")
-	require.Contains(t, answer, "max_size")
+	const points = "cpu v=1 1\nmem v=1 1"
+	require.Contains(t, c.post(503, "/api/v3/write_lp?accept_partial=false", points), "max_size")
+	c.expect("SELECT count(*) FROM mem", "0")
+	require.Contains(t, c.post(503, "/write", points), "max_size")
+	c.expect("SELECT count(*) FROM mem", "1")
+	c.exec("ALTER TABLE cpu RESET (max_size)")
+	c.post(204, "/write", points)
+	c.expect("SELECT count(*), (SELECT count(*) FROM mem) FROM cpu", "2|1")
 }
 
 // TestOldPoints sends points that neither the table nor a continuous aggregate would keep. Only those are rejected.

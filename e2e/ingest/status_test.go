@@ -45,7 +45,7 @@ func TestPolicyRefusesPoint(t *testing.T) {
 	c.expect("SELECT sum(v) FROM m", "3")
 }
 
-// TestFullTableRefusesSamples checks that remote write and OTLP tell senders to give up at a quota, as line protocol does.
+// TestFullTableRefusesSamples checks that remote write and OTLP tell senders to try again at a quota, as line protocol does.
 func TestFullTableRefusesSamples(t *testing.T) {
 	gotest.Slow(t)
 	c := start(t)
@@ -55,9 +55,9 @@ func TestFullTableRefusesSamples(t *testing.T) {
 	c.exec("ALTER TABLE public.m SET (max_size = '1B'); ALTER TABLE prometheus.samples SET (max_size = '1B')")
 	c.exec("ANALYZE") // publishes the sizes
 	for _, path := range []string{"/api/v1/write", api + "write"} {
-		require.Contains(t, c.post(400, path, compress(at(2, 1, "m"))), "max_size")
+		require.Contains(t, c.post(503, path, compress(at(2, 1, "m"))), "max_size")
 	}
-	require.Contains(t, c.post(400, api+"otlp/v1/metrics", otlp, "Content-Type", "application/json"), "max_size")
+	require.Contains(t, c.post(503, api+"otlp/v1/metrics", otlp, "Content-Type", "application/json"), "max_size")
 	c.exec("ALTER TABLE prometheus.samples RESET (max_size)")
 	c.push(at(2, 1, "m"))
 }

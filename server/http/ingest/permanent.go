@@ -34,7 +34,7 @@ func (a attempt) refusePermanent(ctx context.Context, err error) error {
 		return refuse(http.StatusRequestEntityTooLarge, "%s", e.Message)
 	case e.Code == sqlerr.UniqueViolation && strings.Contains(e.Message, "series_pkey"):
 		// The request has lost its lock in a failover, and another node has taken its IDs.
-	case load.IsRowError(err), load.IsTableFull(err):
+	case load.IsRowError(err):
 		return refuse(http.StatusBadRequest, "%s (SQLSTATE %s)", e.Message, e.Code)
 	case e.Code == sqlerr.ReadOnlySQLTransaction, e.Code == sqlerr.TooManyConnections && a.allowsNoSessions(e.Message):
 		return refuse(http.StatusForbidden, "%s (SQLSTATE %s)", e.Message, e.Code)

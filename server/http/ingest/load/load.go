@@ -83,9 +83,12 @@ type loader struct {
 	// rowSplits counts the transactions that were split in order to find a bad row.
 	rowSplits atomic.Int64
 
-	// mu guards result and the rejections of batch.
+	// mu guards result, full and the rejections of batch.
 	mu     sync.Mutex
 	result Result
+	// full is the error of a table that has reached its max_size. The request fails with it, so that the sender keeps
+	// its points, but only after those of the other tables are stored.
+	full error
 }
 
 // Write stores a batch for a client whom the caller has authenticated. The tables are in the schema
@@ -248,9 +251,8 @@ func IsRowError(err error) bool {
 		e.Code == sqlerr.InsufficientPrivilege && strings.Contains(e.Message, "violates row-level security policy")
 }
 
-// IsTableFull reports whether a table has reached its max_size. That counts as permanent: the table may stay
-// full for long, and the sender's retries would hold up all its other points.
-func IsTableFull(err error) bool {
+// isTableFull reports whether a table has reached its max_size.
+func isTableFull(err error) bool {
 	e, ok := errors.AsType[*sqlerr.Error](err)
 	return ok && e.Code == sqlerr.ConfigurationLimitExceeded && e.Table != ""
 }
@@ -258,7 +260,7 @@ func IsTableFull(err error) bool {
 // isPermanent reports whether the same statement would fail again. An error that is not known to be
 // permanent counts as temporary, because the sender then keeps its points.
 func isPermanent(err error) bool {
-	return IsTableFull(err) || IsRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
+	return IsRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
 }
 
 // backOff waits for a random time before the next attempt, at most 128 ms.

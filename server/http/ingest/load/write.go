@@ -74,7 +74,7 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 		}
 		plans = later
 	}
-	return nil
+	return l.full
 }
 
 // writeTransactions runs the transactions of a large request concurrently, so that one of them computes while
@@ -185,6 +185,13 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 			w.result.Stored += stored
 			w.mu.Unlock()
 		}
+		return nil
+	case isTableFull(err) && !w.isAtomic && len(ranges) > 1:
+		return w.writeHalves(ctx, ranges[:len(ranges)/2], ranges[len(ranges)/2:], mayExist)
+	case isTableFull(err) && !w.isAtomic:
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.full = err
 		return nil
 	case !isPermanent(err):
 		return err
