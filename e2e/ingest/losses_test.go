@@ -120,8 +120,9 @@ func TestDerivedInstance(t *testing.T) {
 		attribute("host.name", "a") + "," + attribute("k8s.pod.name", "p") + "," + attribute("k8s.namespace.name", "n"),
 		attribute("host.name", "a") + `,{"key":"process.pid","value":{"intValue":"7"}}`,
 		attribute("host.name", "a") + "," + attribute("service.instance.id", "own"),
+		attribute("host.name", "a") + "," + attribute("container.id", "c1"),
 	} {
 		c.otlp(`"attributes":[`+attributes+`]`, `{"name":"g","gauge":{"dataPoints":[{"asInt":"1"}]}}`)
 	}
-	c.expect("SELECT labels ->> 'instance' FROM prometheus.series WHERE labels ->> '__name__' = 'g' ORDER BY 1", "a", "a/7", "b", "own", "p/n")
+	c.expect("SELECT labels ->> 'instance' FROM prometheus.series WHERE labels ->> '__name__' = 'g' ORDER BY 1", "a", "a/7", "a/c1", "b", "own", "p/n")
 }

@@ -175,6 +175,10 @@ func (b *Batch) deriveInstance(attributes []*common.KeyValue) string {
 				parts = append(parts, attributeText(more.GetValue()))
 			}
 		}
+		// Without a process or a container's name, only this tells the containers of one machine apart.
+		if id := find("container.id"); id != nil && len(parts) == 1 && strings.HasPrefix(keys[0], "host.") {
+			parts = append(parts, attributeText(id.GetValue()))
+		}
 		return strings.Join(parts, "/")
 	}
 	return ""
