@@ -260,6 +260,9 @@ func TestRecoverFromSeveral(t *testing.T) {
 	db.run("CALL refresh_continuous_aggregate('weekly', NULL, NULL)")
 	db.run(`CREATE TYPE mood AS ENUM ('sad', 'glad');
 		CREATE TABLE keyed (k int PRIMARY KEY, m mood, s text) WITH (partitions = 16, partition_by = 'k');
+		CREATE TYPE size AS ENUM ('small'); CREATE TYPE parcel AS (n int, sizes size[]);
+		CREATE TABLE nested (k int PRIMARY KEY, parcels parcel[]) WITH (partitions = 16, partition_by = 'k');
+		INSERT INTO nested SELECT generate_series(1, 100);
 		CREATE TABLE packed (k int, m mood, s text) WITH (partitions = 16, partition_by = 'k');
 		INSERT INTO keyed SELECT generate_series(1, 100); INSERT INTO packed TABLE keyed`)
 	require.Equal(t, "40", client{t, c.Nodes[1].Connect(t)}.run("SELECT count(*) FROM events"))
@@ -274,6 +277,8 @@ func TestRecoverFromSeveral(t *testing.T) {
 	db.run("ALTER TYPE mood ADD VALUE 'unused'; ALTER TYPE mood ADD VALUE 'calm'; ALTER TABLE keyed ADD a float8, ADD b text; ALTER TABLE packed ADD a date, ADD b numeric")
 	db.run("INSERT INTO keyed SELECT g, 'calm', 's', 1, 'b' FROM generate_series(101, 5000) g")
 	db.run("INSERT INTO packed SELECT g, 'calm', 's', '2024-01-01', g FROM generate_series(101, 50000) g")
+	db.run("ALTER TYPE size ADD VALUE 'large'")
+	db.run("INSERT INTO nested SELECT generate_series(101, 500), ARRAY[(1, '{small,large}')::parcel]")
 	db.run(insert, 301, 330)
 	db.run("CREATE TABLE late (k int PRIMARY KEY) WITH (partitions = 16, partition_by = 'k')")
 	db.run("INSERT INTO late SELECT generate_series(1, 200)")
@@ -305,7 +310,8 @@ func TestRecoverFromSeveral(t *testing.T) {
 		require.Equal(t, "0", db.run("CREATE TABLE late (k int PRIMARY KEY); SELECT count(*) FROM late"))
 
 		// A later column or label takes over no values of a lost one.
-		db.run("ALTER TYPE mood ADD VALUE 'angry'")
+		db.run("ALTER TYPE mood ADD VALUE 'angry'; ALTER TYPE size ADD VALUE 'huge'")
+		require.Equal(t, "{small,lost_label_2}", db.run("SELECT DISTINCT parcels[1].sizes FROM nested WHERE k > 100"))
 		for _, table := range []string{"keyed", "packed"} {
 			require.Contains(t, out, "rows of table public."+table+" have 2 more columns")
 			db.run("ALTER TABLE %s ADD c float8, ADD d text; UPDATE %[1]s SET s = s || 't'", table)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/nested"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -111,22 +112,23 @@ func (r *repair) readRows(ctx context.Context, t *schema.Table) (err error) {
 	return read.EachBatch(ctx, tx, read.Whole(t, read.Locator), func(*vector.Batch) error { return nil })
 }
 
-// coverLostLabels adds a label for each stored value that the enum type of a column lacks.
+// coverLostLabels adds a label for each stored value that its enum type lacks, also inside arrays and composite values.
 func (r *repair) coverLostLabels(ctx context.Context, _ *catalog.View, t *schema.Table) error {
-	used := map[int]map[int32]bool{} // by column
+	var columns []int
 	for i := range t.Columns {
-		if t.Columns[i].Type.ID == types.Enum {
-			used[i] = map[int32]bool{}
+		if t.Columns[i].Type.ID.HasDef() {
+			columns = append(columns, i)
 		}
 	}
-	if len(used) == 0 || r.damaged[t.ID] || t.Kept != nil {
+	if len(columns) == 0 || r.damaged[t.ID] || t.Kept != nil {
 		return nil
 	}
+	used := usedLabels{}
 	err := r.scan(ctx, t, func(b *vector.Batch) error {
-		for i, numbers := range used {
+		for _, i := range columns {
 			for _, row := range b.Rows().Selection() {
-				if d := vector.At(b.Cols[i], int(row)); !d.Null {
-					numbers[int32(d.I)] = true
+				if err := used.add(t.Columns[i].Type, vector.At(b.Cols[i], int(row))); err != nil {
+					return err
 				}
 			}
 		}
@@ -135,11 +137,42 @@ func (r *repair) coverLostLabels(ctx context.Context, _ *catalog.View, t *schema
 	if errors.Is(err, mvcc.ErrCorrupt) { // coverLostColumns has reported that
 		return nil
 	}
-	for _, i := range slices.Sorted(maps.Keys(used)) {
-		for _, number := range slices.Sorted(maps.Keys(used[i])) {
+	for _, enum := range slices.Sorted(maps.Keys(used)) {
+		for _, number := range slices.Sorted(maps.Keys(used[enum])) {
 			if err == nil {
-				err = r.addLabel(ctx, t, schema.ObjectID(t.Columns[i].Type.Def.OID), number)
+				err = r.addLabel(ctx, t, enum, number)
 			}
+		}
+	}
+	return err
+}
+
+// usedLabels has the numbers of the labels that values use, by enum type.
+type usedLabels map[schema.ObjectID]map[int32]bool
+
+func (u usedLabels) add(t types.Type, d vector.Datum) error {
+	switch {
+	case d.Null || !t.ID.HasDef() || t.Def == nil:
+		return nil
+	case t.ID == types.Enum:
+		enum := schema.ObjectID(t.Def.OID)
+		if u[enum] == nil {
+			u[enum] = map[int32]bool{}
+		}
+		u[enum][int32(d.I)] = true
+		return nil
+	case t.ID.IsArray():
+		array, err := nested.OpenArray([]byte(d.S))
+		for i := 0; err == nil && i < array.Len(); i++ {
+			err = u.add(t.Base().Elem(), array.Peek(i))
+		}
+		return err
+	}
+	record, err := nested.OpenRecord([]byte(d.S))
+	for i := 0; err == nil && i < min(record.Len(), len(t.Def.Fields)); i++ {
+		var id types.ID
+		if id, d, err = record.Next(); err == nil && id == t.Def.Fields[i].Type.ID {
+			err = u.add(t.Def.Fields[i].Type, d)
 		}
 	}
 	return err
