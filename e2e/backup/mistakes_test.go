@@ -126,6 +126,37 @@ func TestCopiedClusterKeepsOffThePlace(t *testing.T) {
 	fastitest.AwaitValue(t, c.DSN(), successes, "2")
 }
 
+// TestDiskImageKeepsOffThePlace puts earlier files back into a data directory, which so looks like the original, as on an image of its disk.
+func TestDiskImageKeepsOffThePlace(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	data, image, place := t.TempDir(), t.TempDir(), t.TempDir()
+	const successes = "SELECT total_successes::text FROM fasti.backup_schedule"
+	server := fastitest.Start(t, "--data", data)
+	psql(t, server.DSN(), scheduleDaily(place))
+	fastitest.AwaitValue(t, server.DSN(), successes, "1")
+	server.Stop(t)
+	require.NoError(t, os.CopyFS(image, os.DirFS(data)))
+	server = fastitest.Start(t, "--data", data)
+	psql(t, server.DSN(), "SELECT fasti.request_backup()")
+	fastitest.AwaitValue(t, server.DSN(), successes, "2")
+	server.Stop(t)
+
+	stores, err := os.ReadDir(image)
+	require.NoError(t, err)
+	for _, store := range stores {
+		if path := filepath.Join(data, store.Name()); store.IsDir() {
+			require.NoError(t, os.RemoveAll(path))
+			require.NoError(t, os.Rename(filepath.Join(image, store.Name()), path))
+		}
+	}
+	dsn := fastitest.Start(t, "--data", data).DSN()
+	psql(t, dsn, "SELECT fasti.request_backup()")
+	fastitest.AwaitValue(t, dsn, "SELECT state FROM fasti.backup_schedule WHERE last_error LIKE 'another copy%'", "failing")
+	psql(t, dsn, scheduleDaily(place), "SELECT fasti.request_backup()")
+	fastitest.AwaitValue(t, dsn, "SELECT (total_successes > 1)::text FROM fasti.backup_schedule", "true")
+}
+
 // TestOverwriteBesideNewMetric restores over the tables of the Prometheus endpoint. The view of a
 // metric that the backup lacks must stay with its privileges, and read the restored tables.
 func TestOverwriteBesideNewMetric(t *testing.T) {

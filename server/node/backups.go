@@ -121,10 +121,28 @@ func (n *Node) checkMarked(ctx context.Context, location string) error {
 	return archive.CheckMarked(ctx, p, n.cluster.View().ClusterID())
 }
 
-func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Backup, error) {
+func (w backupWorker) LastToken(ctx context.Context, location string) (string, error) {
 	if err := w.n.checkMarked(ctx, location); err != nil {
-		return schedule.Backup{}, err
+		return "", err
 	}
+	p, err := place.Open(ctx, location, place.S3Options{})
+	if err != nil {
+		return "", err
+	}
+	defer p.Close()
+	return archive.LastToken(ctx, p, w.n.cluster.View().ClusterID())
+}
+
+func (w backupWorker) LeaveToken(ctx context.Context, location, token string) error {
+	p, err := place.Open(ctx, location, place.S3Options{})
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	return archive.LeaveToken(ctx, p, w.n.cluster.View().ClusterID(), token)
+}
+
+func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Backup, error) {
 	p, err := place.Open(ctx, location, place.S3Options{})
 	if err != nil {
 		return schedule.Backup{}, err

@@ -66,6 +66,8 @@ type Schedule struct {
 	// Cluster is the ID of the cluster in which the schedule was set. fasti recover copies the record
 	// into a cluster with another ID.
 	Cluster string `json:"cluster"`
+	// Tokens has the last ones that this copy of the cluster has found or left in the place, the newest last.
+	Tokens []string `json:"tokens,omitzero"`
 	// Requests counts the calls of fasti.request_backup, and Requested is the time of the last one.
 	Requests  int64 `json:"requests,omitzero"`
 	Requested int64 `json:"requested,omitzero"`
@@ -76,6 +78,13 @@ type Schedule struct {
 	// Outcomes belong to the runs in Status.History, by their numbers.
 	Outcomes map[int64]Outcome `json:"outcomes,omitzero"`
 	LastGood Backup            `json:"last_good,omitzero"`
+}
+
+// addTokens keeps some earlier tokens too, because the write of one may fail, or arrive late from a former manager.
+func (s *Schedule) addTokens(tokens ...string) {
+	const maxTokens = 8
+	s.Tokens = append(slices.DeleteFunc(s.Tokens, func(t string) bool { return slices.Contains(tokens, t) }), tokens...)
+	s.Tokens = s.Tokens[max(0, len(s.Tokens)-maxTokens):]
 }
 
 // seconds returns the length of an interval whose months have 30 days.

@@ -2,10 +2,12 @@ package schedule
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +22,10 @@ import (
 type Worker interface {
 	// Check returns an SQL error unless this node can use the place.
 	Check(ctx context.Context, place string) error
+	// LastToken returns what LeaveToken has last stored in the place under this cluster's ID, or "". It fails if the
+	// place is not the one that was checked.
+	LastToken(ctx context.Context, place string) (string, error)
+	LeaveToken(ctx context.Context, place, token string) error
 	// BackUp returns both a Backup and an error if it has written one that cannot be restored.
 	BackUp(ctx context.Context, place string) (Backup, error)
 	// Prune removes this cluster's expired backups, and returns their number.
@@ -172,6 +178,28 @@ func (s *Service) execute(ctx context.Context, r *run) error {
 	})
 }
 
+// claim fails if a copy of the cluster has used the place since the two have parted. Otherwise it makes every such copy fail.
+func (s *Service) claim(ctx context.Context, r *run) error {
+	last, err := s.opts.Worker.LastToken(ctx, r.due.Place)
+	if err != nil {
+		return err
+	}
+	token, isOwn := rand.Text(), false
+	err = s.report(ctx, r, func(stored *Schedule) {
+		// An earlier release drops the tokens whenever it changes the schedule.
+		if isOwn = last == "" || len(stored.Tokens) == 0 || slices.Contains(stored.Tokens, last); isOwn {
+			stored.addTokens(last, token)
+		}
+	})
+	switch {
+	case err != nil:
+		return err
+	case !isOwn:
+		return errors.New("another copy of this cluster backs up into the place; remove the schedule of one, and call fasti.schedule_backups again on the other")
+	}
+	return s.opts.Worker.LeaveToken(ctx, r.due.Place, token)
+}
+
 func (s *Service) work(ctx context.Context, r *run) (o Outcome, err error) {
 	defer func() { // as with a statement, a bug must not end the node
 		if p := recover(); p != nil {
@@ -185,6 +213,9 @@ func (s *Service) work(ctx context.Context, r *run) (o Outcome, err error) {
 	}
 	if r.due.Cluster != s.opts.Cluster {
 		return o, errors.New("the schedule is that of the cluster from which this one was recovered or copied; call fasti.schedule_backups again")
+	}
+	if err := s.claim(ctx, r); err != nil {
+		return o, err
 	}
 	if o.Backup, err = s.opts.Worker.BackUp(ctx, r.due.Place); err != nil {
 		return o, err

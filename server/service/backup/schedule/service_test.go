@@ -27,11 +27,22 @@ type manager struct {
 	hold                chan struct{}
 	backupErr, pruneErr error
 	backups             int
+	// tokens has the token of each place.
+	tokens map[string]string
 	// kept has for each prune the age up to which it has kept backups.
 	kept []time.Duration
 }
 
 func (*manager) Check(context.Context, string) error { return nil }
+
+func (m *manager) LastToken(_ context.Context, place string) (string, error) {
+	return m.tokens[place], nil
+}
+
+func (m *manager) LeaveToken(_ context.Context, place, token string) error {
+	m.tokens[place] = token
+	return nil
+}
 
 func (m *manager) BackUp(ctx context.Context, _ string) (Backup, error) {
 	if m.backups++; m.hold != nil {
@@ -57,7 +68,7 @@ func elect(t *testing.T, memory *etcd.Memory, node schema.NodeID, cluster string
 	require.NoError(t, err)
 	_, err = store.Claim(t.Context(), etcd.Manager{Node: node, Epoch: uint64(node)})
 	require.NoError(t, err)
-	m := &manager{t: t}
+	m := &manager{t: t, tokens: map[string]string{}}
 	m.Service = New(Options{
 		Store: store, Worker: m, Cluster: cluster, Node: node, Term: func() uint64 { return 1 }, Clock: time.Now,
 		ConfirmedClock: func() (time.Time, error) { return time.Now(), nil }, Logger: slog.New(slog.DiscardHandler),
@@ -163,6 +174,26 @@ func TestRecoveredCluster(t *testing.T) {
 		require.Zero(t, m.backups)
 		m.setHourly("/a", 1)
 		require.NotZero(t, m.after(time.Second).LastGood)
+	})
+}
+
+// TestImageOfDisk runs two copies of one schedule. Only one of them uses the place, until the other's schedule is set again.
+func TestImageOfDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		original, image := elect(t, etcd.NewMemory(), 1, "a"), elect(t, etcd.NewMemory(), 1, "a")
+		image.tokens = original.tokens
+		original.setHourly("/a", 1)
+		imaged := original.after(0)
+		require.NoError(t, image.update(t.Context(), false, func(s *Schedule) error { *s = *imaged; return nil }))
+		for range 20 {
+			require.False(t, original.after(time.Hour).Health(time.Now()).IsFailing)
+			require.True(t, image.after(0).Health(time.Now()).IsFailing)
+		}
+		require.Zero(t, image.backups)
+		require.Empty(t, image.kept)
+		image.setHourly("/a", 1)
+		require.False(t, image.after(time.Hour).Health(time.Now()).IsFailing)
+		require.True(t, original.after(0).Health(time.Now()).IsFailing)
 	})
 }
 

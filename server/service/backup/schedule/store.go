@@ -87,12 +87,18 @@ func (s *Service) Set(ctx context.Context, settings Settings) error {
 	if err := s.opts.Worker.Check(ctx, settings.Place); err != nil {
 		return err
 	}
+	// The next run takes the place over from any copy of the cluster.
+	last, err := s.opts.Worker.LastToken(ctx, settings.Place)
+	if err != nil {
+		return sqlerr.New(sqlerr.IOError, "could not use the place: %v", err)
+	}
 	s.hasSet.Store(true)
 	return s.update(ctx, false, func(stored *Schedule) error {
 		if stored.Place != settings.Place || stored.Cluster != s.opts.Cluster {
 			*stored = Schedule{Cluster: s.opts.Cluster, Status: jobs.Status{First: s.opts.Clock().UnixMicro()}}
 		}
 		stored.Settings = settings
+		stored.addTokens(last)
 		return nil
 	})
 }
