@@ -138,6 +138,19 @@ func TestDumpRollups(t *testing.T) {
 		require.Equal(t, lines(printed(t, "", "pg_dump", "-t", "public.*", first)), lines(printed(t, "", "pg_dump", "-t", "public.*", second)))
 	}
 
+	// The frozen rows come and go with their view, however it is named.
+	for _, options := range [][]string{
+		{"-t", "raw", "-t", `"hour's"`}, {"-t", "public.raw", "-t", "public.hour*", "-t", "public.fasti_frozen_rows", "-T", "daily"}, {"-T", "daily"},
+	} {
+		third := fastitest.Start(t, "--in-memory").DSN()
+		if options[0] == "-t" {
+			ask(third, "CREATE TYPE mood AS ENUM ('happy')")
+		}
+		restore(t, third, printed(t, "", "pg_dump", append(options, first)...))
+		const hours = `SELECT * FROM "hour's" ORDER BY 1, 2`
+		require.Equal(t, ask(first, hours), ask(third, hours), options)
+	}
+
 	// A COPY that is refused changes nothing.
 	ask(second, "CREATE ROLE stranger")
 	for _, c := range []struct{ role, row, message string }{
@@ -223,6 +236,16 @@ func TestDumpKeepsOldRows(t *testing.T) {
 	query := func(sql string) string { return printed(t, "", "psql", "-XAtq", "-c", "VACUUM", "-c", sql, second) }
 	require.Equal(t, "fresh|f\nold|t\n", query("SELECT table_name, retention_paused FROM fasti.tables ORDER BY 1"))
 	require.Equal(t, "2|0\n", query("SELECT count(*), (SELECT count(*) FROM show_chunks('fresh', created_after => interval '1 hour')) FROM old"))
+
+	for _, option := range []string{"--inserts", "--rows-per-insert=5"} {
+		for _, around := range [][2]string{{}, {"BEGIN;", "COMMIT;"}} {
+			third := fastitest.StartSuite(t, "--in-memory").DSN()
+			restore(t, third, around[0]+printed(t, "", "pg_dump", option, "--on-conflict-do-nothing", "-t", "old", "-t", "fresh", first)+around[1])
+			require.Equal(t, "2|0|old\n", printed(t, "", "psql", "-XAtq", "-c", "VACUUM", "-c", `SELECT count(*),
+				(SELECT count(*) FROM show_chunks('fresh', created_after => interval '1 hour')),
+				(SELECT table_name FROM fasti.tables WHERE retention_paused) FROM old`, third))
+		}
+	}
 
 	// This session stands for a script that is still loading its other tables.
 	query("SELECT delete_job(job_id) FROM timescaledb_information.jobs WHERE proc_name = 'work'")

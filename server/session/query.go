@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/protocol/rowenc"
 	"github.com/dejaq/fasti/server/session/internal/replication"
@@ -282,6 +283,11 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		return s.callStatement(ctx, p, plan, arguments, last, w)
 	case isSuspendable:
 		return s.fetch(ctx, p, limit, w)
+	}
+	if insert, ok := plan.Plan.(*physical.Insert); ok && s.runner.Vars.Values().IsRestore {
+		if err := s.dumpSession().ProtectLoaded(ctx, insert.Table.ID); err != nil {
+			return err
+		}
 	}
 	if err := s.commitPlanned(ctx, plan, last); err != nil {
 		return err

@@ -32,5 +32,13 @@ func (s *Session) HasFrozenRows(ctx context.Context) (bool, error) {
 	return len(ranges) > 0, err
 }
 
-// IsDump is syscat.Session's.
-func (s *Session) IsDump() bool { return s.runner.Vars.Values().IsDump }
+// DumpPhase is syscat.Session's.
+func (s *Session) DumpPhase() syscat.DumpPhase {
+	switch v := s.runner.Vars.Values(); {
+	case v.IsDump:
+		return syscat.DumpReads
+	case v.IsDumpSearch:
+		return syscat.DumpSearches
+	}
+	return syscat.NoDump
+}

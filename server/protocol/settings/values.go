@@ -36,6 +36,8 @@ type Values struct {
 	// IsDump and IsRestore say that the session has the settings with which pg_dump reads, and those with
 	// which its scripts begin.
 	IsDump, IsRestore bool
+	// IsDumpSearch says that it has those with which pg_dump looks up the patterns of its options.
+	IsDumpSearch bool
 	// DiscardsLateRows and ErasesHistory allow writes that cost continuous aggregates rows or buckets.
 	DiscardsLateRows, ErasesHistory bool
 	// CountHiddenRows shows the counts of plans under row security to a superuser who has set another role.
@@ -164,6 +166,8 @@ func (v *Variables) rebuild() {
 	values.searchPath, _ = splitIdentifiers(v.text("search_path"))
 	if !slices.ContainsFunc(values.searchPath, func(name string) bool { return name != "" }) {
 		values.IsDump, values.IsRestore = v.text("synchronize_seqscans") == "off", v.text("check_function_bodies") == "off"
+	} else if v.text("synchronize_seqscans") == "off" {
+		values.IsDumpSearch = v.text("row_security") == "off" || v.text("application_name") == "pg_dump"
 	}
 	if role := v.text("role"); role != "none" {
 		values.Role = role

@@ -225,10 +225,13 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 
 func (r *Reader) classRows(e *emitter) error {
 	for _, t := range r.ownRelations() {
-		id := tableOID(t)
+		id, def := tableOID(t), r.Table(t.Namespace, t.Name)
+		if def == nil { // a table of frozen rows under the name of its view
+			def = r.Table(pgCatalog, FrozenRows)
+		}
 		r.addClass(e, classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: oidBootstrapRole,
-			kind: string(r.relations[name{r.Table(t.Namespace, t.Name).Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(), rows: -1,
+			kind: string(r.relations[name{def.Namespace, def.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(), rows: -1,
 		})
 	}
 	earlyKeys := ddl.FindEarlyKeys(r.view)

@@ -36,8 +36,8 @@ type snapshot struct {
 	sampled uint64
 	// pending has the statistics that only the transaction of the reader sees. It may be nil.
 	pending *statistics.Pending
-	// isDump says that the rows are for pg_dump.
-	isDump bool
+	// dump says whether the rows are for pg_dump.
+	dump DumpPhase
 
 	mu   sync.Mutex
 	rows map[*relation]*rowset
@@ -47,12 +47,12 @@ type snapshot struct {
 func (t *Tables) Reader(view *catalog.View, session Session) *Reader {
 	s := t.last.Load()
 	var pending *statistics.Pending
-	isDump := false
+	dump := NoDump
 	if session != nil {
-		pending, isDump = session.PendingSamples(), session.IsDump()
+		pending, dump = session.PendingSamples(), session.DumpPhase()
 	}
-	if sampled := t.samples.Version(); s == nil || s.view != view || s.sampled != sampled || s.pending != pending || s.isDump != isDump {
-		s = &snapshot{view: view, sampled: sampled, pending: pending, isDump: isDump, rows: map[*relation]*rowset{}}
+	if sampled := t.samples.Version(); s == nil || s.view != view || s.sampled != sampled || s.pending != pending || s.dump != dump {
+		s = &snapshot{view: view, sampled: sampled, pending: pending, dump: dump, rows: map[*relation]*rowset{}}
 		t.last.Store(s)
 	}
 	return &Reader{Tables: t, snapshot: s, session: session}

@@ -2,6 +2,7 @@ package syscat
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -15,8 +16,9 @@ import (
 // "configuration table". So while there are continuous aggregates, the catalogs list the extension
 // RollupExtension with the table pg_catalog.FrozenRows, and the session implements COPY for it.
 //
-// With --schema, pg_dump passes over the configuration tables in other schemas. It is therefore shown
-// one such table in each schema that has continuous aggregates, with the rows of that schema.
+// With --schema or --table, pg_dump passes over the configuration tables that it has not selected. It is therefore
+// shown one such table beside each continuous aggregate. While it looks up the patterns of --table and the
+// like, that table has the name of its view, so that the two are selected or excluded together.
 const (
 	RollupExtension = "fasti_rollups"
 	FrozenRows      = "fasti_frozen_rows"
@@ -25,6 +27,31 @@ const (
 	// ends of the range are the integers by which the bucket's type is stored.
 	frozenColumns = "view_schema text, view_name text, range_first int8, range_last int8, row_values _text"
 )
+
+// DumpPhase says what pg_dump is doing.
+type DumpPhase uint8
+
+const (
+	// NoDump is any other client.
+	NoDump DumpPhase = iota
+	// DumpSearches means that it looks up the patterns of its options.
+	DumpSearches
+	// DumpReads means that it reads the catalogs and the rows.
+	DumpReads
+)
+
+// FrozenRowsOf returns the name of the table from which pg_dump reads the frozen rows of one view. Views with long
+// names may share it, and their rows are then restored twice, to the same effect.
+func FrozenRowsOf(view string) string {
+	const maxNameBytes = 63
+	name := FrozenRows + "_" + view
+	return strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "")
+}
+
+// IsFrozenRows reports whether a name is FrozenRows, or a result of FrozenRowsOf.
+func IsFrozenRows(name string) bool {
+	return name == FrozenRows || strings.HasPrefix(name, FrozenRows+"_")
+}
 
 // addFrozenRows adds the table FrozenRows.
 func (t *Tables) addFrozenRows() {
@@ -42,18 +69,23 @@ func (r *Reader) refuseFrozenRows(*emitter) error {
 		WithHint("Run pg_dump without --inserts, or with --exclude-table-data='*.%s'.", FrozenRows)
 }
 
-// frozenTables returns the tables named FrozenRows that the catalogs list.
+// frozenTables returns the tables of frozen rows that the catalogs list.
 func (r *Reader) frozenTables() (tables []*schema.Table) {
 	def := r.Table(pgCatalog, FrozenRows)
 	for _, o := range r.view.Objects(schema.ViewObject) {
-		switch {
-		case o.Rollup() == nil || slices.ContainsFunc(tables, func(t *schema.Table) bool { return t.Namespace == o.Namespace }):
-		case !r.isDump:
-			return []*schema.Table{def}
-		default:
+		named := func(name string) *schema.Table {
 			t := new(*def)
-			t.Namespace, t.ID = o.Namespace, schema.TableID(derived(uint32(o.Rollup().State), partRule, 0))
-			tables = append(tables, t)
+			t.Namespace, t.Name, t.ID = o.Namespace, name, schema.TableID(derived(uint32(o.Rollup().State), partRule, 0))
+			return t
+		}
+		switch {
+		case o.Rollup() == nil:
+		case r.dump == DumpSearches:
+			tables = append(tables, named(o.Name), named(FrozenRows))
+		case r.dump == DumpReads:
+			tables = append(tables, named(FrozenRowsOf(o.Name)))
+		default:
+			return []*schema.Table{def}
 		}
 	}
 	return tables

@@ -38,8 +38,8 @@ type Session interface {
 	ReleaseSnapshot()
 	// HasFrozenRows reports whether a continuous aggregate has buckets whose source has been dropped.
 	HasFrozenRows(ctx context.Context) (bool, error)
-	// IsDump reports whether the client is pg_dump.
-	IsDump() bool
+	// DumpPhase says what the client is doing, if it is pg_dump.
+	DumpPhase() DumpPhase
 	// PendingSamples returns the results of ANALYZE that only the current transaction sees, or nil.
 	PendingSamples() *statistics.Pending
 	// DropsSlice reports whether the current transaction has dropped the slice that begins at start.

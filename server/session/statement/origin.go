@@ -45,7 +45,7 @@ func (fw *Forwarder) Plan(st *Statement, params []vector.Datum) (f Forwardable, 
 	r := fw.runner
 	values := r.Vars.Values()
 	switch {
-	case !r.Engine.DB.MayForward() || !values.Forwards || !values.Pushdown || !values.Shortcuts:
+	case !r.Engine.DB.MayForward() || !values.Forwards || !values.Pushdown || !values.Shortcuts || values.IsRestore:
 		return f, false
 		// A worker has neither the temporary tables of the session nor its seed.
 	case r.Temporary.made || r.random.IsRepeatable() || !st.IsWholeText && (st.End == 0 && !st.IsSQL || len(r.Backend.State().Query) > maxForwardedScript):

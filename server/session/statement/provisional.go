@@ -44,8 +44,8 @@ func (p *Plan) footprint() *footprint.Plan {
 
 // isRepeatable reports whether the cluster can run a plan provisionally.
 func (r *Runner) isRepeatable(p *Plan) bool {
-	// A query that only locks rows sends them before its commit.
-	if !r.Engine.DB.AllowsProvisional() || !p.Writes && p.Locks != "" {
+	// A query that only locks rows sends them before its commit. An INSERT of a dump may go on to pause a retention.
+	if !r.Engine.DB.AllowsProvisional() || !p.Writes && p.Locks != "" || r.Vars.Values().IsRestore {
 		return false
 	}
 	x := p.footprint()

@@ -25,7 +25,7 @@ import (
 
 // namesFrozenRows reports whether a COPY names syscat.FrozenRows as pg_dump does.
 func namesFrozenRows(st *ast.Copy) bool {
-	return st.Table != nil && len(st.Table.Parts) == 2 && st.Table.Parts[1] == syscat.FrozenRows
+	return st.Table != nil && len(st.Table.Parts) == 2 && syscat.IsFrozenRows(st.Table.Parts[1])
 }
 
 // copyFrozenRows runs COPY to or from syscat.FrozenRows, by which a dump carries the rows of
@@ -42,12 +42,12 @@ func (s *Session) copyFrozenRows(ctx context.Context, st *ast.Copy, options copy
 	if st.From {
 		return s.restoreFrozenRows(ctx, table, options, w)
 	}
-	return s.dumpFrozenRows(ctx, st.Table.Parts[0], options, w)
+	return s.dumpFrozenRows(ctx, st.Table.Parts[0], st.Table.Parts[1], options, w)
 }
 
 // dumpFrozenRows reads the frozen ranges with an ordinary query, which needs SELECT on their views. It reads
-// those of one schema, or all for pg_catalog.
-func (s *Session) dumpFrozenRows(ctx context.Context, namespace string, options copyio.Options, w *pgwire.Writer) (int64, error) {
+// those of the view or the schema that a table belongs to, or all for pg_catalog.
+func (s *Session) dumpFrozenRows(ctx context.Context, namespace, table string, options copyio.Options, w *pgwire.Writer) (int64, error) {
 	t, err := s.Tx.TxnAtSnapshot(ctx)
 	if err != nil {
 		return 0, err
@@ -58,7 +58,7 @@ func (s *Session) dumpFrozenRows(ctx context.Context, namespace string, options 
 	}
 	ranges = slices.DeleteFunc(ranges, func(f rollup.FrozenRange) bool {
 		o := s.Tx.View().ObjectByID(f.Rollup)
-		return o != nil && namespace != "pg_catalog" && o.Namespace != namespace
+		return o != nil && (namespace != "pg_catalog" && o.Namespace != namespace || table != syscat.FrozenRows && table != syscat.FrozenRowsOf(o.Name))
 	})
 	a, err := s.Identity.Authority()
 	if err != nil {

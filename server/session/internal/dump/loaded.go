@@ -18,11 +18,23 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
-// ProtectLoaded keeps the rows that a COPY of a dump has just written from being deleted by their age, as a restore
+// loadedTable is a state of a table's definition and slices.
+type loadedTable struct {
+	storage   schema.TableID
+	version   uint32
+	shardsRev int64
+}
+
+// ProtectLoaded keeps the rows that a COPY or an INSERT of a dump has just written from being deleted by their age, as a restore
 // of a backup does. It runs before their commit, so that no job comes in between.
 func (s *Session) ProtectLoaded(ctx context.Context, id schema.TableID) error {
 	t := s.Tx.View().TableByID(id)
 	if t == nil || !t.Sliced() {
+		return nil
+	}
+	// A dump may have an INSERT for each row, of which few make a new slice.
+	now := loadedTable{t.Storage(), t.Version, s.Engine.Cluster.View().TableShardsRev(t.Storage())}
+	if now == s.protected {
 		return nil
 	}
 	// A dump does not say when the chunks were created. If they counted as new, created_after would select them all.
@@ -31,6 +43,7 @@ func (s *Session) ProtectLoaded(ctx context.Context, id schema.TableID) error {
 	}
 	job, ok := policy.Get(t, schema.JobRetention)
 	if !ok || policy.RetentionPaused(t) {
+		s.protected = now
 		return nil
 	}
 	q, err := s.NewContextWithoutPlan(ctx)
@@ -41,6 +54,7 @@ func (s *Session) ProtectLoaded(ctx context.Context, id schema.TableID) error {
 	if !slices.ContainsFunc(s.Engine.DB.Retention.List(t, math.MinInt64, math.MaxInt64), func(id schema.ShardID) bool {
 		return !id.Index() && policy.IsBeyondRetention(t, id.Start, q.Now)
 	}) {
+		s.protected = now
 		return nil
 	}
 	_, err = s.Timescale.RunCall(q, &ddl.Call{

@@ -52,6 +52,8 @@ type Session struct {
 	restorePlan *backup.Restore
 	// followed has the databases whose change feeds get the rows of the current part.
 	followed map[schema.ObjectID]bool
+	// protected is the last state in which ProtectLoaded has left nothing to do.
+	protected loadedTable
 }
 
 // Runner is the part of statement.Runner that this package uses.
