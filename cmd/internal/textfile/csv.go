@@ -55,6 +55,7 @@ type CSVReader struct {
 	namedColumns int
 	// group is the first filled cell of the last row, which a subtotal may name. Only --total-row skip needs it.
 	group     []byte
+	sums      columnSums
 	omissions record.Omissions
 	// skipped has the first and the last line of each run of skipped lines, by their kind.
 	skipped map[string][][2]int64

@@ -53,6 +53,10 @@ func (r *CSVReader) nextData() (row, error) {
 		} else if r.mayBeFootnote(x) {
 			kind = "footnote(s)"
 			isSkipped, err = r.isSkippedFootnote(&x)
+		} else if r.mayBeBareTotal(x) {
+			if isSkipped, err = r.isAtEnd(&x); isSkipped {
+				isSkipped, err = r.isSkippedTotal(&x)
+			}
 		}
 		if err != nil || !isSkipped {
 			return x, err
@@ -117,6 +121,13 @@ func (r *CSVReader) mayBeTotal(x row) bool {
 		}
 	}
 	return false
+}
+
+// mayBeBareTotal reports whether a row has no label and the sum of a column, and the user has not said to keep it.
+// It must see all other rows too. In a file of fasti export, such a row is a result of ROLLUP, and so is data.
+func (r *CSVReader) mayBeBareTotal(x row) bool {
+	return r.options.TotalRow != "keep" && r.sums.add(x) && r.contentOf(x.fields...)&hasWords == 0 &&
+		(r.sums.label >= len(r.mayBeExported) || !r.mayBeExported[r.sums.label])
 }
 
 // separatesWords leaves a name such as requests_total whole.
