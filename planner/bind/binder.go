@@ -37,6 +37,9 @@ type statementState struct {
 	writtenRollups []schema.ObjectID
 	// swept has the tables that noteSweep has found.
 	swept []schema.TableID
+	// periods and deletesByAge are as in bound.Statement.
+	periods      map[int]string
+	deletesByAge bool
 	// readsCTID says that the statement names the column ctid.
 	readsCTID bool
 	// setsPerRow says that a call of set_config reads columns. A correlated subquery must then run for each row.
@@ -141,6 +144,7 @@ func (b *Binder) Finish(s *bound.Statement) error {
 		return err
 	}
 	s.Params, s.NextID, s.Access, s.Locks, s.Swept = b.params, b.nextID, b.Access, b.locks, b.swept
+	s.Periods, s.DeletesByAge = b.periods, b.deletesByAge
 	if b.readsCTID && s.Root != nil {
 		return logical.CheckCTIDs(s.Root)
 	}

@@ -16,24 +16,50 @@ func (b *Binder) noteSweep(t *schema.Table, input logical.Node) {
 	if !t.Sliced() || b.Options.View == nil || len(b.Options.View.RollupsOn(schema.ObjectID(t.ID))) == 0 {
 		return
 	}
-	nodes := []logical.Node{input}
-	for _, c := range b.ctes {
-		nodes = append(nodes, c.with.Query)
-	}
 	var times []int
-	for i := 0; i < len(nodes); i++ {
-		if s, ok := nodes[i].(*logical.Scan); ok && s.Table.ID == t.ID {
+	var all expr.And
+	for _, n := range b.choosingNodes(input) {
+		if s, ok := n.(*logical.Scan); ok && s.Table.ID == t.ID {
 			times = append(times, s.ColumnID(t.Time))
 		}
-		nodes = append(nodes, nodes[i].Inputs()...)
-	}
-	var all expr.And
-	for _, n := range nodes {
 		logical.Exprs(n, func(e expr.Expr) { all.Args = append(all.Args, e) })
 	}
 	if limitsOf(all, times) == fromAbove {
 		b.swept = append(b.swept, t.ID)
 	}
+}
+
+// choosingNodes returns the nodes that may choose the rows of a DELETE: those of its input and of all WITH queries.
+func (b *Binder) choosingNodes(input logical.Node) []logical.Node {
+	nodes := []logical.Node{input}
+	for _, c := range b.ctes {
+		nodes = append(nodes, c.with.Query)
+	}
+	for i := 0; i < len(nodes); i++ {
+		nodes = append(nodes, nodes[i].Inputs()...)
+	}
+	return nodes
+}
+
+// noteDeletionByAge records a DELETE that would take more rows if the clock were ahead.
+func (b *Binder) noteDeletionByAge(input logical.Node) {
+	limitsByClock := func(e expr.Expr) bool {
+		_, args := nameAndArgs(e)
+		return len(args) == 2 && expr.Any(e, readsClock) && limitsOf(e, expr.Columns(e)) == fromAbove
+	}
+	for _, n := range b.choosingNodes(input) {
+		logical.Exprs(n, func(e expr.Expr) { b.deletesByAge = b.deletesByAge || expr.Any(e, limitsByClock) })
+	}
+}
+
+func readsClock(e expr.Expr) bool {
+	switch name, args := nameAndArgs(e); name {
+	case "now", "transaction_timestamp", "statement_timestamp", "clock_timestamp", "current_timestamp", "localtimestamp", "current_date":
+		return true
+	case "age":
+		return len(args) == 1
+	}
+	return false
 }
 
 // timeLimits says from which sides a condition limits a time.

@@ -392,7 +392,10 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.Returning, d.Out = r.exprs, r.out
+	// A consumer that pops due rows gets them early from a fast clock, but loses none.
+	if d.Returning, d.Out = r.exprs, r.out; len(r.out) == 0 {
+		b.noteDeletionByAge(c.node)
+	}
 	if err := c.reveal(schema.Delete); err != nil {
 		return nil, err
 	}

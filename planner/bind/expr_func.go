@@ -210,7 +210,7 @@ func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, na
 	if sig.Kind == function.Window {
 		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "window function %s requires an OVER clause", name).At(e.Pos)
 	}
-	if err := cmp.Or(refuseAggregateSyntax(name, e), checkPeriodUnits(sig, e, args, order)); err != nil {
+	if err := cmp.Or(refuseAggregateSyntax(name, e), b.checkPeriodUnits(sig, e, args, order)); err != nil {
 		return nil, nil, err
 	}
 	b.changesTables = b.changesTables || sig.ChangesTables

@@ -19,25 +19,45 @@ var keptPeriods = map[string][]string{
 }
 
 // checkPeriodUnits refuses such an argument if it is a literal like interval '6M'. Only the text shows that
-// the unit may be mistaken, so the function itself cannot tell. order is the result of signature.
-func checkPeriodUnits(sig *function.Signature, e *ast.FuncCall, args []expr.Expr, order []int) error {
+// the unit may be mistaken, so the function itself cannot tell. The text of a parameter comes later, so that is
+// only noted. order is the result of signature.
+func (b *Binder) checkPeriodUnits(sig *function.Signature, e *ast.FuncCall, args []expr.Expr, order []int) error {
 	for _, name := range keptPeriods[sig.Name] {
 		param := slices.Index(sig.Names, name)
 		if param < 0 || order[param] < 0 {
 			continue
 		}
 		arg := order[param]
-		written := e.Args[arg].Expr
-		// A qualifier names the unit, as in interval '30' day.
-		if cast, ok := written.(*ast.Cast); ok && cast.Type.Fields == "" {
-			written = cast.X
+		if args[arg].Type().ID != types.Interval && sig.Arg(param) != types.Interval {
+			continue
 		}
-		text, ok := written.(*ast.Const)
-		if isInterval := args[arg].Type().ID == types.Interval || sig.Arg(param) == types.Interval; ok && isInterval && text.Kind == ast.String {
-			if err := policy.CheckUnit(name, text.Raw); err != nil {
-				return resolve.WithPosition(err, text.Pos)
+		if err := CheckPeriod(name, e.Args[arg].Expr); err != nil {
+			return err
+		}
+		if p, ok := withoutCasts(e.Args[arg].Expr).(*ast.Param); ok && b.body == nil {
+			if b.periods == nil {
+				b.periods = map[int]string{}
 			}
+			b.periods[p.N-1] = name
 		}
 	}
 	return nil
+}
+
+// CheckPeriod applies policy.CheckUnit to an interval if it is written as a literal.
+func CheckPeriod(name string, interval ast.Expr) error {
+	if text, ok := withoutCasts(interval).(*ast.Const); ok && text.Kind == ast.String {
+		if err := policy.CheckUnit(name, text.Raw); err != nil {
+			return resolve.WithPosition(err, text.Pos)
+		}
+	}
+	return nil
+}
+
+// withoutCasts stops at a cast whose qualifier names the unit, as in interval '30' day.
+func withoutCasts(e ast.Expr) ast.Expr {
+	if cast, ok := e.(*ast.Cast); ok && cast.Type.Fields == "" {
+		return withoutCasts(cast.X)
+	}
+	return e
 }

@@ -44,6 +44,10 @@ type Statement struct {
 	WrittenRollups []schema.ObjectID
 	// Swept lists the sources of continuous aggregates from which it deletes all rows before some time.
 	Swept []schema.TableID
+	// DeletesByAge says that it discards the rows before some time that it reads from the clock.
+	DeletesByAge bool
+	// Periods names, by their positions from 0, the parameters whose text must pass policy.CheckUnit.
+	Periods map[int]string
 	// Procedure is set for a CALL of a user-defined procedure. Root computes its arguments.
 	Procedure *Procedure
 	// Locks is "SELECT FOR UPDATE" or so if the statement locks rows that it reads.

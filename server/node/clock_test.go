@@ -85,6 +85,16 @@ func TestJumpOfOnlyClockDeletesNothing(t *testing.T) {
 	require.Equal(t, 1, remaining())
 	require.ErrorContains(t, run("SELECT drop_chunks('logs', interval '1 day')"), "clock may be ahead")
 	require.ErrorContains(t, run("INSERT INTO leases VALUES (1, NULL)"), "clock may be ahead")
+	for _, old := range []string{
+		"ts < now() - interval '1 day'", "now() - ts > '1 day'", "age(ts) > '1 day'", "ts::date <= current_date - 1 OR ts IS NULL",
+		"ts IN (SELECT ts FROM logs WHERE ts < clock_timestamp() LIMIT 10)",
+	} {
+		require.ErrorContains(t, run("DELETE FROM logs WHERE "+old), "clock may be ahead", old)
+		require.ErrorContains(t, run("DO $$ BEGIN DELETE FROM logs WHERE "+old+"; END $$"), "clock may be ahead", old)
+		require.NoError(t, run("EXPLAIN DELETE FROM logs WHERE "+old))
+	}
+	require.NoError(t, run("DELETE FROM logs WHERE ts > now() OR ts < '2000-01-01'"))
+	require.NoError(t, run("BEGIN; DELETE FROM logs WHERE ts <= now() RETURNING *; ROLLBACK"))
 	require.Eventually(t, func() bool { return strings.Contains(strings.Join(n.troubles(), "\n"), "jumped ahead") }, time.Minute, pollEvery)
 	require.NoError(t, run("SELECT fasti.confirm_clock()"))
 	require.Zero(t, remaining())

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/protocol/rowenc"
 	"github.com/dejaq/fasti/server/protocol/settings"
@@ -227,7 +228,7 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 
 func (s *Session) bind(p *portal, b pgwire.Bind) error {
 	st := p.statement
-	_, err := s.runner.Plans.Plan(st)
+	plan, err := s.runner.Plans.Plan(st)
 	if err != nil {
 		return err
 	}
@@ -254,6 +255,12 @@ func (s *Session) bind(p *portal, b pgwire.Bind) error {
 		}
 		if p.params[i], err = decodeParam(s.runner.Engine.Memory, params[i], format(b.Formats, i), raw, values); err != nil {
 			return badParam(err, b, i)
+		}
+		// A binary interval has its units. Text is the same in both formats.
+		if plan != nil && plan.Periods[i] != "" && (format(b.Formats, i) == 0 || params[i].ID != types.Interval) {
+			if err := policy.CheckUnit(plan.Periods[i], string(raw)); err != nil {
+				return badParam(err, b, i)
+			}
 		}
 	}
 	columns, err := s.columns(st)

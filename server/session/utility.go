@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/session/maintenance"
@@ -279,6 +280,11 @@ func (s *Session) executeParams(ctx context.Context, inner *statement.Statement,
 	if len(st.Args) != len(plan.Params) {
 		return nil, nil, sqlerr.New(sqlerr.SyntaxError, "wrong number of parameters for prepared statement %q", st.Name).
 			WithDetail("Expected %d parameters but got %d.", len(plan.Params), len(st.Args))
+	}
+	for i, name := range plan.Periods {
+		if err := bind.CheckPeriod(name, st.Args[i]); err != nil {
+			return nil, nil, err
+		}
 	}
 	params, err := s.arguments(ctx, st.Args, plan.Params)
 	return params, plan.Params, err

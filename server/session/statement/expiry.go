@@ -29,6 +29,14 @@ func (e *Engine) CheckClock(at time.Time) error {
 		WithHint("Set the clocks of all nodes right. If a single node's clock is right, call fasti.confirm_clock().")
 }
 
+// checkDeletionByAge applies CheckClock to a user's DELETE of old rows.
+func (r *Runner) checkDeletionByAge(p *Plan) error {
+	if !p.DeletesByAge || !p.Writes {
+		return nil
+	}
+	return r.Engine.CheckClock(r.Engine.Clock())
+}
+
 // expiryTime returns the instant by which the current statement judges whether a row has expired.
 func (tx *Transaction) expiryTime() time.Time {
 	switch {

@@ -74,6 +74,7 @@ var planChecks = []struct {
 	{whenPlanned, fromUser, (*Runner).checkPopulated},
 	{whenPlanned, fromUser, (*Runner).checkViewsAllowed},
 	{whenPlanned, fromUser, (*Runner).checkNotFetched},
+	{whenPlanned, fromUser, (*Runner).checkDeletionByAge},
 	{whenReadable, fromUser, (*Runner).checkPartitions},
 	{whenReadable, fromUser, (*Runner).checkNotReplaced},
 }
