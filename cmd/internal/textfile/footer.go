@@ -127,7 +127,7 @@ func (r *CSVReader) mayBeTotal(x row) bool {
 // It must see all other rows too. In a file of fasti export, such a row is a result of ROLLUP, and so is data.
 func (r *CSVReader) mayBeBareTotal(x row) bool {
 	return r.options.TotalRow != "keep" && r.sums.add(x) && r.contentOf(x.fields...)&hasWords == 0 &&
-		(r.sums.label >= len(r.mayBeExported) || !r.mayBeExported[r.sums.label])
+		(r.quotesAll || r.sums.label >= len(r.mayBeExported) || !r.mayBeExported[r.sums.label])
 }
 
 // separatesWords leaves a name such as requests_total whole.
