@@ -45,7 +45,7 @@ func TestForwarding(t *testing.T) {
 	for name, n := range map[string]*fastitest.ClusterNode{"follower": c.Nodes[(manager+1)%3], "gateway": c.Nodes[3]} {
 		for _, test := range []func(forwarder){
 			forwarder.learnsToForward, forwarder.looksLikeOneSession, forwarder.obeysRoles, forwarder.keepsSessionState, forwarder.waitsAndCancels,
-			forwarder.lendsBlocks, forwarder.describesWhatItRuns,
+			forwarder.lendsBlocks, forwarder.describesWhatItRuns, forwarder.executesPrepared,
 		} {
 			t.Run(name, func(t *testing.T) {
 				test(forwarder{client{t, n.Connect(t)}, client{t, admin.Conn}, c.Nodes[manager]})
@@ -132,6 +132,14 @@ func (x forwarder) looksLikeOneSession() {
 	want := answers()
 	x.run("SET fasti.forward = always")
 	require.Equal(x.t, 5, x.countForwarded(func() { require.Equal(x.t, want, answers()) }))
+}
+
+// EXECUTE with constant arguments is forwarded like the statement of a driver.
+func (x forwarder) executesPrepared() {
+	x.run(`SET fasti.forward = always; PREPARE touch (int[], interval, text, bigint) AS
+		UPDATE totals SET n = n WHERE queue = ANY ($1) RETURNING queue + $4, $2, $3 IS NULL`)
+	require.Equal(x.t, 1, x.countForwarded(func() { require.Equal(x.t, "5|01:00:00|t", x.run("EXECUTE touch('{3}', '1 hour', NULL, 2)")) }))
+	require.Equal(x.t, "5|01:00:00|f", x.run("EXECUTE touch('{3}', '1 hour', now()::text, 2)"))
 }
 
 // Workers serve several sessions, but each statement has the privileges and policies of its own.

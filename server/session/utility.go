@@ -9,6 +9,8 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/session/maintenance"
@@ -240,7 +242,10 @@ func (s *Session) prepareStatement(ctx context.Context, p *portal, st *ast.Prepa
 	if s.runner.Prepared.Lookup(st.Name) != nil {
 		return sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", st.Name)
 	}
-	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, IsSQL: true, Body: st.Text, Described: p.statement.Described}
+	inner := &statement.Statement{
+		Text: p.statement.Text, Start: p.statement.Start, AST: st.Stmt, Described: p.statement.Described,
+		IsSQL: true, Body: st.Text, IsLasting: true,
+	}
 	inner.Described.Kind = kindOf(st.Stmt)
 	for _, name := range st.Types {
 		t, err := planner.Type(name, s.runner.Plans.Options(s.runner.Tx.View(), nil, nil))
@@ -311,7 +316,29 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 	if err != nil {
 		return nil, err
 	}
+	// Running the plan would begin the transaction, and the statement could then take no shortcut of autocommit.
+	if constants, ok := constantRow(prepared); ok {
+		return constants, nil
+	}
 	return s.runner.FirstRow(ctx, &statement.Plan{Prepared: prepared})
+}
+
+// constantRow returns the result of a plan that is only one row of constants.
+func constantRow(p *planner.Prepared) (row []vector.Datum, ok bool) {
+	project, ok := p.Plan.(*physical.Project)
+	if !ok || len(p.Access)+len(p.Notices) > 0 {
+		return nil, false
+	}
+	if input, ok := project.Input.(*physical.Values); !ok || len(input.Rows) != 1 {
+		return nil, false
+	}
+	row = make([]vector.Datum, len(project.Exprs))
+	for i, e := range project.Exprs {
+		if row[i], ok = logical.PlainValue(e, nil); !ok {
+			return nil, false
+		}
+	}
+	return row, true
 }
 
 func (s *Session) deallocate(st *ast.Deallocate) (string, error) {

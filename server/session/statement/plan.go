@@ -48,7 +48,7 @@ type Statement struct {
 	Text string   // the whole query string: positions of errors speak of it
 	AST  ast.Stmt // nil for an empty one
 	// Text[Start:End] is the source of AST if the client has sent it as a statement. Otherwise End is 0,
-	// and in a function Start is the number of the statement within Text.
+	// and Start is where its PREPARE begins or, in a function, the number of the statement within Text.
 	Start, End int
 	// ParamTypes are the parameter types the client has said, Invalid leaves one open; and
 	// from the first plan on, all of them.
