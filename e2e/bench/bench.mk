@@ -17,7 +17,7 @@ MILLIONS ?= 10
 VICTORIA_METRICS ?= victoria-metrics
 
 # The benchmarks measure the binary as it is shipped. Most compare it with PostgreSQL, which deps installs.
-bench: $(if $(filter jobs prometheus panels operators idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
+bench: $(if $(filter jobs prometheus panels operators lease-requests moving-queue idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
 	$(if $(bench.$(NAME)),,$(error no benchmark has the name $(NAME); make help lists them))
 	FASTI_BUILD=release FLIGHTS="$(FLIGHTS)" $(GO) test $(bench.$(NAME)) -v -count 1 -timeout 24h
 	$(if $(filter all,$(NAME)),$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...)
@@ -52,6 +52,12 @@ bench.due = $(bench.timeline)
 bench.workday = ./e2e/bench -run TestWorkday -workday $(WORKDAY)
 ### crowds: hundreds of consumers, patient or not, beside 16, on one node and three, each for SPAN; CROWDS has further flags
 bench.crowds = ./e2e/bench -run '^TestCrowds$$' -crowds -queue-span $(SPAN) $(CROWDS)
+### tenants: the recipes for queues with 1,000 tenants, and beside one tenant's flood, on one node and three, three times for SPAN; TENANTS has further flags
+bench.tenants = ./e2e/bench -run '^TestTenants$$' -tenants -queue-span $(SPAN) $(TENANTS)
+### lease-requests: the requests among three nodes for a lease from overflowing slices, and for a fair lease
+bench.lease-requests = ./e2e/cluster -run '^TestRequestsOfWideLeases$$'
+### moving-queue: the rate of a queue of 500,000 messages on three nodes while it moves to another group
+bench.moving-queue = ./e2e/bench -run '^TestTimeline$$' -timeline 0.5 -timeline-nodes 3 -timeline-move -timeline-postgres=false -queue-span $(SPAN)
 ### devices: single inserts, and one device's latest value or last hour, each for SPAN; DEVICES has further flags
 bench.devices = ./e2e/bench -run '^TestDevices$$' -devices -queue-span $(SPAN) $(DEVICES)
 ### river: the job queue River inserts and works 100,000 jobs

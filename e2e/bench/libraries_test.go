@@ -91,7 +91,14 @@ func startPostgresForLibrary(t *testing.T) (dsn string, pids []int) {
 	// BullMQ has a further connection for each four workers.
 	config, err := pgx.ParseConfig(start(t, "-c", fmt.Sprint("max_connections=", 2**libraryWorkers+50)))
 	require.NoError(t, err)
-	// The servers are the only children of the test so far.
+	pids = childProcesses(t)
+	require.Len(t, pids, *libraryNodes)
+	address := url.URL{Scheme: "postgres", User: url.User(config.User), Host: fmt.Sprint(config.Host, ":", config.Port), Path: config.Database}
+	return address.String(), pids
+}
+
+// childProcesses returns the IDs of the test's children, which are its servers unless it runs another program.
+func childProcesses(t *testing.T) (pids []int) {
 	lists, err := filepath.Glob("/proc/self/task/*/children")
 	require.NoError(t, err)
 	for _, list := range lists {
@@ -102,9 +109,7 @@ func startPostgresForLibrary(t *testing.T) (dsn string, pids []int) {
 			pids = append(pids, pid)
 		}
 	}
-	require.Len(t, pids, *libraryNodes)
-	address := url.URL{Scheme: "postgres", User: url.User(config.User), Host: fmt.Sprint(config.Host, ":", config.Port), Path: config.Database}
-	return address.String(), pids
+	return pids
 }
 
 // costOfJob runs a driver, and returns the CPU time that the servers have used for each job, including the workers' logins.

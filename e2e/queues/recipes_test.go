@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -26,17 +25,11 @@ type recipes map[string]string
 // loadRecipes creates the page's tables, and returns its statements.
 func loadRecipes(t *testing.T, conn *pgx.Conn) recipes {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/queue-recipes.md")
-	require.NoError(t, err)
-	r := recipes{}
-	for _, m := range regexp.MustCompile(`(?ms)^(?:PREPARE (\w+) AS(.*?)|(CREATE .*?));$`).FindAllStringSubmatch(string(page), -1) {
-		if m[1] == "" {
-			exec(t, conn, m[3])
-		} else {
-			r[m[1]] = m[2]
-		}
+	schema, prepared := fastitest.QueueRecipes(t)
+	for _, sql := range schema {
+		exec(t, conn, sql)
 	}
-	return r
+	return prepared
 }
 
 type message struct {
