@@ -97,7 +97,7 @@ func (c *Cache) Find(r *Reader, id ID) (*Header, error) {
 	if errors.Is(err, ErrCorrupt) && r.version != 0 {
 		// Each scan of fresh rows asks for a segment that does not exist yet, in each group.
 		c.mu.Lock()
-		if c.headers[id] == nil {
+		if h := c.headers[id]; h == nil || h.Header != nil && h.version.Load() < r.version { // its rows may all be gone
 			c.grow(absentSize)
 			c.headers[id] = new(cachedHeader)
 		}
@@ -117,6 +117,7 @@ func (c *Cache) Find(r *Reader, id ID) (*Header, error) {
 		return h.Header, nil
 	}
 	n := &cachedHeader{raw: bytes.Clone(v)}
+	n.version.Store(r.version)
 	if n.Header, err = decodeHeader(n.raw); err != nil {
 		return nil, err
 	}

@@ -79,7 +79,12 @@ func TestCacheRemembersMissingSegment(t *testing.T) {
 	require.NoError(t, find(after))
 	require.ErrorIs(t, find(before), ErrCorrupt)
 	require.NoError(t, find(after))
-	require.NoError(t, errors.Join(before.Close(), after.Close()))
+	require.NoError(t, Delete(s, applyTo(s), id))
+	deleted := s.NewSnapshot()
+	require.ErrorIs(t, find(deleted), ErrCorrupt)
+	require.Nil(t, c.headers[id].Header, "the next scan need not ask the store")
+	require.NoError(t, find(after))
+	require.NoError(t, errors.Join(before.Close(), after.Close(), deleted.Close()))
 }
 
 // TestFullCacheAdmitsFew checks that a full cache still serves the chunks that it has, and takes in
