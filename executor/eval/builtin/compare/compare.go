@@ -475,6 +475,24 @@ func compareWords(op Op, order func(a, b [2]uint64) int) kernel.Func {
 	}
 }
 
+// compareUUIDs is compareWords with a faster test for equality, by which scans find the rows of a device.
+func compareUUIDs(op Op) kernel.Func {
+	if op != EQ {
+		return compareWords(op, WordOrder)
+	}
+	return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+		x, y := args[0].W128, args[1].W128
+		m, n := kernel.Mask(args[0]), kernel.Mask(args[1])
+		clear(out.Bits)
+		for i := range rows.N {
+			if a, b := &x[i&m], &y[i&n]; a[0] == b[0] && a[1] == b[1] {
+				kernel.SetBit(out, i, true)
+			}
+		}
+		return nil
+	}
+}
+
 // WordOrder compares two 128-bit values, such as UUIDs, as unsigned integers.
 func WordOrder(a, b [2]uint64) int {
 	if a[0] != b[0] {

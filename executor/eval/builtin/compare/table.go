@@ -25,7 +25,7 @@ func Entries() kernel.Table {
 		both(types.TSVector, kernel.Row(compareBytes(op)))
 		both(types.TSQuery, kernel.Row(compareBytes(op)))
 		both(types.Citext, kernel.PerValue(compareCitexts(op)))
-		both(types.UUID, kernel.Bulk(compareWords(op, WordOrder)))
+		both(types.UUID, kernel.Bulk(compareUUIDs(op)))
 		both(types.Interval, kernel.Bulk(compareWords(op, compareInterval)))
 		both(types.Date, kernel.Bulk(Ints[int32](op)))
 		both(types.LSN, kernel.Bulk(Ints[int64](op)))
