@@ -36,7 +36,7 @@
 // each of its segments again (sort.go), one at a time. A segment's header records its order, so
 // scans are correct while segments of both orders exist.
 //
-// A slice group with few rows gets no segment. A regular table that is larger than the cache gets one only
+// A slice group with few rows in few slices gets no segment. A regular table that is larger than the cache gets one only
 // after it has been scanned, and the slices of a queue are left alone until their time has come (wait.go).
 //
 // Sorting a shard uses an eighth of the cache, at most 96 MiB. A larger shard is sorted in several

@@ -32,6 +32,9 @@ const (
 	// The changed shards of a segment are rewritten once they hold 1/sealGrowth of the slice
 	// group's rows.
 	sealGrowth = 4
+	// Outside a segment, coming to a further shard costs a reader as much as shardWeight rows. So many nearly
+	// empty slices deserve a segment too.
+	shardWeight = 48
 	// FirstRetry is how long the sealer skips a slice group that it has failed to seal. Each further
 	// failure doubles the delay, up to maxRetry.
 	FirstRetry = 10 * time.Second
@@ -502,8 +505,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	packs := c.Packs() && s.opts.PackRows > 0
 	homes, view := layout.Of(t), s.node.View()
 	var rest []schema.ShardID // to pack
-	var rows, changed, added int64
+	var rows, changed, added, addedShards int64
 	stale := int64(0) // rows of the changed shards of past slices that are worth packing again
+	restless := 0
 	done = true
 	awaitsScans := s.awaitsScans(g, t, shards, quiet)
 	for _, sh := range shards {
@@ -531,7 +535,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		if rests && quiet > 0 && t.Stripe() > 0 && isCurrent(t, sh.ID) {
 			rests = sh.LastTS <= s.ago(quiet*s.stripePatience(sh.ID))
 		}
-		done = done && rests
+		if !rests {
+			done, restless = false, restless+1
+		}
 		full := packs && homes.MayForward(view, sh.ID)
 		if packs && !full && rests && isStale && quiet > 0 {
 			count, err := s.changedRows(g, t, id, has, &sh)
@@ -585,6 +591,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			}
 		case rests:
 			rows, changed, added = rows+sh.Rows, changed+sh.Rows, added+sh.Rows
+			addedShards += min(sh.Rows, 1)
 		}
 	}
 	if packs && len(rest) > 0 {
@@ -604,7 +611,13 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			return true, false, err
 		}
 	}
-	grown := changed > 0 && (quiet == Everything || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
+	perShard := int64(0)
+	// While several shards are still written, a segment would soon lack them, and they might be too few for another.
+	if t.Sliced() && restless <= t.Partitions {
+		perShard = shardWeight
+	}
+	grown := changed > 0 && (quiet == Everything || rows+perShard*int64(len(all)-1) >= s.opts.SegmentRows) &&
+		(whole || added >= s.opts.AddRows || perShard*(addedShards-1) >= s.opts.SegmentRows)
 	if reorder := s.needsReorder(c, id, h); grown || reorder {
 		if packs && whole {
 			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 && !reorder || err != nil {

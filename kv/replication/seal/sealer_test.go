@@ -57,6 +57,16 @@ func TestFormsBySize(t *testing.T) {
 	}
 }
 
+// Many slices get a segment although they have few rows.
+func TestSparseSlicesGetSegment(t *testing.T) {
+	e := newEnv(t, keyed)
+	for slice, want := range []forms{{versions: 1}, {versions: 2}, {versions: 3}, {versions: 4, inSegments: 4}} {
+		e.insert(int64(slice)*sliceRows, int64(slice)*sliceRows+1)
+		e.pass(atOnce)
+		require.Equal(t, want, e.forms())
+	}
+}
+
 // A commit that follows any one of the snapshots of a pass is not lost.
 func TestCommitDuringPass(t *testing.T) {
 	e := newEnv(t, keyed)
