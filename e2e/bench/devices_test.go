@@ -21,6 +21,7 @@ var (
 	devicesOnly   = flag.String("devices-only", "", "a regular expression for the names of workloads")
 	devicesCount  = flag.Int("devices-count", 500, "the number of devices, up to 100,000")
 	devicesType   = flag.String("devices-type", "int", "the type of a device's ID: int, text or uuid")
+	devicesEvery  = flag.Duration("devices-every", 5*time.Minute, "the time between two loaded readings of a device")
 	devicesRounds = flag.Int("devices-rounds", 3, "runs on new servers; each figure is a median")
 )
 
@@ -41,8 +42,8 @@ func deviceID(t *testing.T, number string) string {
 	return fmt.Sprintf(format, number, *devicesCount)
 }
 
-// deviceTables returns the statements that create two tables of a million readings each, one every five minutes
-// from each device. Only the second table has a primary key and a foreign key.
+// deviceTables returns the statements that create two tables of a million readings each.
+// Only the second table has a primary key and a foreign key.
 func deviceTables(t *testing.T) []string {
 	return []string{
 		"CREATE TABLE bystander (id int PRIMARY KEY, n bigint); INSERT INTO bystander VALUES (1, 0)",
@@ -50,7 +51,8 @@ func deviceTables(t *testing.T) []string {
 		fmt.Sprintf("INSERT INTO devices SELECT %s FROM generate_series(1, %d) g", deviceID(t, "g"), *devicesCount),
 		fmt.Sprintf("CREATE TABLE readings (ts timestamptz NOT NULL, device %s NOT NULL, value float8)", *devicesType),
 		"CREATE INDEX ON readings (device, ts)",
-		fmt.Sprintf("INSERT INTO readings SELECT now() - g / %d * interval '5 minutes', %s, g %% 97 FROM generate_series(1, 1000000) g", *devicesCount, deviceID(t, "g")),
+		fmt.Sprintf("INSERT INTO readings SELECT now() - g / %d * interval '%g s', %s, g %% 97 FROM generate_series(1, 1000000) g",
+			*devicesCount, devicesEvery.Seconds(), deviceID(t, "g")),
 		fmt.Sprintf("CREATE TABLE keyed (ts timestamptz, device %s REFERENCES devices, value float8, PRIMARY KEY (device, ts))", *devicesType),
 		"INSERT INTO keyed SELECT * FROM readings",
 		"VACUUM ANALYZE",

@@ -47,8 +47,13 @@ const (
 // Open, has them ask keep which rows are wanted, by one column, before they read the others.
 type Lazy interface{ Choose(column int, keep Keep) }
 
-// Keep returns some of the rows of a column, which are valid until its next call.
-type Keep func(v *vector.Vector, rows vector.Rows) vector.Rows
+// Keep is an operator that wants only the first rows in the order of a column.
+type Keep interface {
+	// Wanted returns some of the rows of that column, which are valid until its next call.
+	Wanted(v *vector.Vector, rows vector.Rows) vector.Rows
+	// Missing returns by how many the rows that were wanted since Open fall short of the limit, or -1 if that is unknown.
+	Missing() int64
+}
 
 // Choose calls that of an operator that is Lazy.
 func Choose(o Operator, column int, keep Keep) {

@@ -61,6 +61,7 @@ func (s *Scan) report() error { return s.pace(int(s.read + s.skipped()/entriesPe
 
 // steer runs before the scan takes its next morsel.
 func (s *Scan) steer() error {
+	s.tellMissing()
 	if s.pace != nil {
 		if err := s.report(); err != nil {
 			return err

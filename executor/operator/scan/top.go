@@ -10,12 +10,26 @@ import (
 
 // keepWanted removes from sel the rows that the sort above the scan does not want.
 func (s *Scan) keepWanted() {
-	wanted := s.keep(s.cols[s.by], vector.Rows{N: s.out.Len, Sel: s.sel}).Selection()
+	wanted := s.keep.Wanted(s.cols[s.by], vector.Rows{N: s.out.Len, Sel: s.sel}).Selection()
 	if len(wanted) < len(s.sel) && s.sortedByTime() {
 		s.skipBeyondUnwanted(wanted)
 	}
 	s.unwanted += int64(len(s.sel) - len(wanted))
 	s.sel = append(s.sel[:0], wanted...)
+}
+
+// missingTeller is a Reader that sizes its scan windows by the rows that are still wanted.
+type missingTeller interface{ SetMissing(rows int64) }
+
+// tellMissing lets the reader end with its window once the sort has enough rows. The sort would otherwise learn
+// of that window's end only from a row of the next.
+func (s *Scan) tellMissing() {
+	if s.keep == nil {
+		return
+	}
+	if reader, ok := s.reader.(missingTeller); ok && s.keep.Missing() >= 0 && s.sortedByTime() {
+		reader.SetMissing(s.keep.Missing())
+	}
 }
 
 // sortedByTime reports whether the scan serves ORDER BY on its time column with a LIMIT.

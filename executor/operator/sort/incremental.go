@@ -20,6 +20,8 @@ type Incremental struct {
 	pieces pieces
 	given  int64 // rows, of the piece
 	batch  top
+	// missing is the result of Missing.
+	missing int64
 }
 
 // NewIncremental returns the operator of n, which says how its input is cut.
@@ -40,22 +42,30 @@ func NewIncremental(input op.Operator, in []types.Type, n *physical.Sort) (*Incr
 	}
 	s.sort, err = newSort(&s.pieces, in, n)
 	if err == nil {
-		s.sort.choose(s.best)
+		s.sort.choose(s)
 	}
 	return s, err
 }
 
-// best is the sort's first for the rows of one batch: it may be of the next piece, whose first one is read
+// Wanted implements op.Keep. It judges each batch alone: it may be of the next piece, whose first one is read
 // before this has been sorted. If none of that were wanted, the input would go on to its end.
-func (s *Incremental) best(v *vector.Vector, rows vector.Rows) vector.Rows {
+func (s *Incremental) Wanted(v *vector.Vector, rows vector.Rows) vector.Rows {
 	s.batch.some = false
-	return s.batch.first(&s.sort.keys[0], v, rows, s.sort.limit)
+	rows = s.batch.first(&s.sort.keys[0], v, rows, s.sort.limit)
+	if s.missing > 0 {
+		s.missing = max(0, s.missing-int64(rows.Count()))
+	}
+	return rows
 }
+
+// Missing implements op.Keep.
+func (s *Incremental) Missing() int64 { return s.missing }
 
 // Open opens the input.
 func (s *Incremental) Open(q *op.Context) error {
-	s.given = 0
-	return s.sort.Open(q)
+	err := s.sort.Open(q)
+	s.given, s.missing = 0, s.sort.limit
+	return err
 }
 
 // Reusable reports whether the input is reusable and all pieces have had few rows.

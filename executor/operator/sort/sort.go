@@ -70,10 +70,18 @@ func (s *Sort) UseBuffers(b *Buffers, rows int64) {
 func New(input op.Operator, in []types.Type, n *physical.Sort) (*Sort, error) {
 	s, err := newSort(input, in, n)
 	if err == nil {
-		s.choose(func(v *vector.Vector, rows vector.Rows) vector.Rows { return s.top.first(&s.keys[0], v, rows, s.limit) })
+		s.choose(s)
 	}
 	return s, err
 }
+
+// Wanted implements op.Keep.
+func (s *Sort) Wanted(v *vector.Vector, rows vector.Rows) vector.Rows {
+	return s.top.first(&s.keys[0], v, rows, s.limit)
+}
+
+// Missing implements op.Keep. It is unknown, because any later row may replace an earlier one.
+func (s *Sort) Missing() int64 { return -1 }
 
 // choose has the input ask keep, if only some rows are wanted and the first key is a column.
 func (s *Sort) choose(keep op.Keep) {

@@ -20,6 +20,8 @@
 // is the second column of the order, it instead searches the run of each series for the time bounds,
 // or takes only the run's first or last row (Source.KeepEnds), and gathers those rows (seek_runs.go).
 //
+// The few rows that one series has in each of several shards share a morsel (series_join.go).
+//
 // A scan for some series reads a changed shard as its segment plus its head, if it has one (heads.go). It
 // searches the head's runs like segments, and copies recent rows and scattered series (heads_pick.go).
 //

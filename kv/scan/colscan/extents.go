@@ -45,6 +45,7 @@ const (
 	fromSegment
 	fromAdded
 	fromRecent // a layer of a head that is not frozen
+	fromSeries // only of a window: the rows of one series in several shards of a segment
 	fromRows   // all rows, one by one, because the transaction has written some
 )
 

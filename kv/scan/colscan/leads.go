@@ -77,6 +77,9 @@ type leadSearcher struct {
 	// if hasRuns is.
 	packed           encoding.Searcher
 	hasKeys, hasRuns bool
+	// keyed is the value that keyOf was given last, and key the result.
+	keyed *vector.Datum
+	key   int64
 }
 
 // searcher returns a leadSearcher for rows [from, to) of a chunk. ok is false if one of them is NULL.
@@ -96,11 +99,19 @@ func (s *leadSearcher) bytesAt(row int) []byte {
 	return s.order.bytesOf(&s.order.one, 0)
 }
 
+// keyOf returns the key of a value. For text, that takes a search of the dictionary.
+func (s *leadSearcher) keyOf(d *vector.Datum) int64 {
+	if s.keyed != d {
+		s.keyed, s.key = d, s.packed.Key(*d)
+	}
+	return s.key
+}
+
 // compare compares the value of a row with a normalized value.
 func (s *leadSearcher) compare(row int, d *vector.Datum) int {
 	switch {
 	case s.hasKeys:
-		return cmp.Compare(s.packed.At(row), s.packed.Key(*d))
+		return cmp.Compare(s.packed.At(row), s.keyOf(d))
 	case s.order.class == wordLeads:
 		return encoding.CompareWords(s.chunk.Word(row), d.W)
 	}
@@ -110,15 +121,27 @@ func (s *leadSearcher) compare(row int, d *vector.Datum) int {
 // atLeast returns the first of rows [from, to) whose value is not below d, or to.
 func (s *leadSearcher) atLeast(from, to int, d *vector.Datum) int {
 	if s.hasKeys {
-		return s.packed.AtLeast(from, to, s.packed.Key(*d), to)
+		return s.packed.AtLeast(from, to, s.keyOf(d), to)
 	}
 	return from + sort.Search(to-from, func(i int) bool { return s.compare(from+i, d) >= 0 })
+}
+
+// atLeastNear is atLeast for a result that is probably near a row. The first steps of a binary search each miss the
+// processor's cache, which this avoids.
+func (s *leadSearcher) atLeastNear(from, to, guess int, d *vector.Datum) int {
+	if guess < from || guess >= to {
+		return s.atLeast(from, to, d)
+	}
+	if s.compare(guess, d) < 0 {
+		return gallop(guess+1, to, func(row int) bool { return s.compare(row, d) >= 0 })
+	}
+	return guess - gallop(0, guess-from, func(back int) bool { return s.compare(guess-1-back, d) < 0 })
 }
 
 // above is atLeast for a value that is greater than d. It is fastest if that is near from.
 func (s *leadSearcher) above(from, to int, d *vector.Datum) int {
 	if s.hasKeys {
-		return s.packed.Above(from, to, s.packed.Key(*d), from)
+		return s.packed.Above(from, to, s.keyOf(d), from)
 	}
 	return gallop(from, to, func(row int) bool { return s.compare(row, d) > 0 })
 }

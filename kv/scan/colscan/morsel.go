@@ -16,7 +16,9 @@ func (m *morsel) Rows() int { return m.window.rows }
 
 func (m *morsel) Sorted() bool { return m.window.sorted }
 
-func (m *morsel) inSegment() bool { return m.window.extent.kind == fromSegment }
+func (m *morsel) inSegment() bool { return m.inRowGroup() || m.window.extent.kind == fromSeries }
+
+func (m *morsel) inRowGroup() bool { return m.window.extent.kind == fromSegment }
 
 func (m *morsel) Segment() (id segment.ID, ok bool) {
 	return m.window.extent.id, m.inSegment() && m.window.extent.run == nil
@@ -25,7 +27,7 @@ func (m *morsel) Segment() (id segment.ID, ok bool) {
 func (m *morsel) Times() (lo, hi int64, ok bool) {
 	if w := &m.window; m.inSegment() {
 		lo, hi, ok = read.ShardTimes(m.Table, w.first, w.last)
-		if t := &w.source.entered.Times; ok && t.IsKnown && w.first == w.last {
+		if t := &w.source.entered.Times; ok && m.inRowGroup() && t.IsKnown && w.first == w.last {
 			lo, hi = t.Min, t.Max+1
 		}
 		return lo, hi, ok
@@ -35,7 +37,7 @@ func (m *morsel) Times() (lo, hi int64, ok bool) {
 
 func (m *morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
 	w := &m.window
-	if !m.inSegment() || m.isNewer(col) {
+	if !m.inRowGroup() || m.isNewer(col) {
 		return lo, hi, false, nil
 	}
 	ch, err := w.chunk(col)
@@ -51,7 +53,7 @@ func (m *morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
 }
 
 func (m *morsel) Dictionary(col int) (*vector.Dictionary, error) {
-	if !m.inSegment() || m.isNewer(col) {
+	if !m.inRowGroup() || m.isNewer(col) {
 		return nil, nil
 	}
 	// A search has found these series already, and their dictionary would have to be read from the store.

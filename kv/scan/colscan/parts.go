@@ -85,7 +85,11 @@ func (w *window) join(col int) (*vector.Vector, error) {
 	if s.ready {
 		return s.joined.Columns()[0], nil
 	}
-	c.resetJoined(col)
+	if c.resetJoined(col); w.extent.kind == fromSeries {
+		err := w.appendSeries(col)
+		s.ready = err == nil
+		return s.joined.Columns()[0], err
+	}
 	gone := 0
 	for i := range c.packs {
 		p := &c.packs[i]

@@ -136,7 +136,7 @@ func (c *Source) seeksFew() bool {
 func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 	r, number := &c.runs, src.shard.number
 	sh := &src.header.Shards[number]
-	if r.column < 0 || !sh.Sorted || int(sh.Rows) < c.searchRows || sh.ID.Partition == schema.NullPartition {
+	if r.column < 0 || !sh.Sorted || !c.isSearched(src.header, number) || sh.ID.Partition == schema.NullPartition {
 		return false, nil
 	}
 	cuts := c.cutsEntered()
@@ -156,6 +156,15 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 	leads, ok := c.seeker.searcher(&ch.Chunk, from, to)
 	if !ok {
 		return false, nil
+	}
+	if c.seeker.wantsOne() {
+		var isFound bool
+		if from, isFound = c.seeker.findSeries(&leads, src.shard.row-w.start, int(sh.Rows), from, to); !isFound {
+			if src.at = w.start + to; from < to { // a later series follows, so the rest of the shard lacks it too
+				src.at = src.shard.end(src.header)
+			}
+			return true, nil
+		}
 	}
 	var times *encoding.Searcher
 	if cuts || isOrdered {
@@ -308,6 +317,21 @@ func (r *runSeeker) fill(w *window, next int) int {
 	}
 	w.from, w.rows, w.picked, w.hidden = first, len(r.rows), r.rows, nil
 	return next
+}
+
+// findSeries returns the first of the sorted rows [from, to) that is not before the only wanted series, and whether
+// it belongs to that. Their shard has so many rows from row first on.
+func (s *seeker) findSeries(leads *leadSearcher, first, rows, from, to int) (at int, isFound bool) {
+	// Neighbouring shards usually have the same series, and so have each at about the same place.
+	wanted, guess := &s.ranges[0].lo, -1
+	if s.firstShare > 0 {
+		guess = first + int(s.firstShare*float64(rows))
+	}
+	if at = leads.atLeastNear(from, to, guess, wanted); at == to {
+		return to, false
+	}
+	s.firstShare = (float64(at-first) + 0.5) / float64(rows)
+	return at, leads.compare(at, wanted) == 0
 }
 
 // nextWanted returns the first of the sorted rows [at, to) that has a wanted lead value, or to.

@@ -95,6 +95,7 @@ type Source struct {
 	known      knownLeads
 	times      timeRange // of the wanted rows
 	runs       runSeeker
+	series     seriesRows
 	entered    *segment.Shard
 	// locators are asked for: cached changes have none.
 	locators bool
@@ -246,6 +247,7 @@ func (c *Source) Close() error {
 	*c = Source{
 		slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places, filter: c.filter,
 		unitExtents: c.unitExtents, added: c.added, heads: c.heads.spare(),
+		series: seriesRows{groups: c.series.groups, rows: c.series.rows, flat: c.series.flat},
 	}
 	c.runs, c.all.Codes, c.rowIDs.ids = runs, codes, ids
 	closedSources.Put(c)
@@ -264,6 +266,7 @@ func (c *Source) String() string { return "columns" }
 // Seek implements read.Source.
 func (c *Source) Seek(units []read.Unit) (err error) {
 	c.pending, c.inVersions, c.runs.long = c.pending[:0], units[0].Ranges != nil, rowSpan{}
+	c.series.next.rows = 0
 	if c.own, err = c.versions.Begin(&units[0]); !c.inVersions && err == nil {
 		c.dropExtents()
 		c.unitExtents, err = c.extents(&units[0], c.unitExtents)
@@ -274,6 +277,10 @@ func (c *Source) Seek(units []read.Unit) (err error) {
 
 // Next implements read.Source.
 func (c *Source) Next() (read.Morsel, error) {
+	if next := &c.series.next; next.rows > 0 {
+		c.morsel.window, next.rows = *next, 0
+		return &c.morsel, nil
+	}
 	for {
 		if c.inVersions {
 			if m, err := c.versions.Next(); m != nil || err != nil {
@@ -297,6 +304,11 @@ func (c *Source) Next() (read.Morsel, error) {
 		} else if ok, err := c.nextWindow(e, &c.morsel.window); err != nil {
 			return nil, err
 		} else if ok {
+			if c.isJoinable(&c.morsel.window) {
+				if err := c.joinSeries(); err != nil {
+					return nil, err
+				}
+			}
 			return &c.morsel, nil
 		}
 		c.pending = c.pending[1:]

@@ -33,7 +33,7 @@ type window struct {
 func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 	*w = window{source: c, extent: *src, from: src.at}
 	switch src.kind {
-	case fromVersions, fromRows, fromRecent: // Source.Next deals with these
+	case fromVersions, fromRows, fromRecent, fromSeries: // Source.Next deals with these
 	case fromParts:
 		w.rows, err = c.takeParts(src)
 	case fromAdded:
@@ -57,6 +57,9 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 			}
 			sought, err := c.skipKnown(src, w, n)
 			if !sought && err == nil {
+				sought, err = c.skipShards(src, w, n)
+			}
+			if !sought && err == nil {
 				sought, err = c.skipGroups(src, w, n)
 			}
 			if !sought && err == nil {
@@ -72,7 +75,7 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 				continue
 			}
 			number := src.shard.number
-			if c.seeker.ranges != nil && int(src.header.Shards[number].Rows) >= c.searchRows {
+			if c.seeker.ranges != nil && c.isSearched(src.header, number) {
 				if n, err = c.seek(src, w, start, n); err != nil {
 					return false, err
 				}
@@ -102,6 +105,12 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 		*w = window{}
 	}
 	return w.rows > 0, err
+}
+
+// isSearched reports whether the wanted series are found by searching a shard, instead of reading it with its neighbours.
+func (c *Source) isSearched(h *segment.Header, number int) bool {
+	sh := &h.Shards[number]
+	return int(sh.Rows) >= c.searchRows || c.seeker.wantsOne() && sh.Sorted && c.ordered(h)
 }
 
 // rowsBeforeLarge returns how many of the next n rows precede the first shard that is worth searching.
@@ -254,8 +263,8 @@ func (w *window) chunk(col int) (*segment.Chunk, error) {
 func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	switch w.extent.kind {
 	case fromSegment, fromVersions, fromRows, fromRecent: // the first follows below, and the others have no window
-	case fromParts:
-		if c := w.source; len(c.packs) == 1 && len(c.gone) == 0 {
+	case fromParts, fromSeries:
+		if c := w.source; w.extent.kind == fromParts && len(c.packs) == 1 && len(c.gone) == 0 {
 			p := &c.packs[0]
 			return p.Decode(c.scan.Codec, c.scan.Spec.Columns[col], p.from+from, p.from+to, out)
 		}
@@ -313,7 +322,7 @@ func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 	c := w.source
 	switch w.extent.kind {
 	case fromSegment, fromVersions, fromRows, fromRecent: // the first follows below, and the others have no window
-	case fromParts:
+	case fromParts, fromSeries:
 		v, err := w.join(col)
 		if err == nil {
 			*out = *c.slots[col].picked.Select(v, rows)

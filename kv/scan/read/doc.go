@@ -59,7 +59,8 @@
 //   - Floats that are only summed are added in their stored integer form.
 //   - A scan that is too small to repay starting workers runs on one goroutine.
 //   - Under ORDER BY the time column, the scan returns one scan window at a time and each is sorted
-//     separately, so LIMIT ends the scan early. Within a wide slice, the scan skips the times
+//     separately, so LIMIT ends the scan early. The windows of one series grow to what the LIMIT
+//     still needs, and its rows from several shards of a segment share a morsel. Within a wide slice, the scan skips the times
 //     beyond a row that the sort has refused. Under other orders with LIMIT, only rows that can
 //     still be among the first are decoded in full.
 //   - An index scan tests conditions on later keys against the encoded entries, and seeks past long

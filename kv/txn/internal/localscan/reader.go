@@ -21,6 +21,8 @@ type worker struct {
 	stopping bool
 	// isExhausted means that it has asked for a task after the scan's last one.
 	isExhausted bool
+	// found counts the rows that were returned. missing is how many more the caller wants, or 0 if that is unknown.
+	found, missing int64
 }
 
 func (s *Scan) newWorker() worker {
@@ -32,7 +34,7 @@ func (w *worker) nextUnits() (units []read.Unit) {
 	s := w.scan
 	if len(w.pending) == 0 && !w.stopping {
 		w.task = int(s.nextTask.Add(1)) - 1
-		all, from, end := s.unitsOfTask(w.task)
+		all, from, end := s.unitsOfTask(w.task, float64(w.missing)/float64(max(w.found, 1)))
 		w.pending, w.number, w.stopping = all[from:end], from, from == end
 		w.isExhausted = from == end
 	}
@@ -53,14 +55,14 @@ func (w *worker) nextUnits() (units []read.Unit) {
 
 // unitsOfTask returns all units so far, and the range [from, end) of those that belong to a task.
 // The range is empty after the last task.
-func (s *Scan) unitsOfTask(task int) (units []read.Unit, from, end int) {
+func (s *Scan) unitsOfTask(task int, demand float64) (units []read.Unit, from, end int) {
 	if s.windows == nil {
 		return s.units, min(task, len(s.units)), min(task+1, len(s.units))
 	}
 	s.cutting.Lock()
 	defer s.cutting.Unlock()
 	for len(s.windows) <= task && s.cutNext != nil {
-		if !s.cutNext() {
+		if !s.cutNext(demand) {
 			s.cutNext = nil
 		}
 	}
@@ -93,7 +95,9 @@ func (r *Reader) Next() (read.Morsel, error) {
 				r.origin.Number = uint64(r.task)
 			}
 			if m, err := r.source.Next(); m != nil || err != nil {
-				r.morsels++
+				if r.morsels++; m != nil {
+					r.found += int64(m.Rows())
+				}
 				return m, r.origin.Explain(err)
 			}
 			r.reading = false
@@ -132,6 +136,10 @@ func (r *Reader) Shard() schema.ShardID { return r.origin.First }
 
 // StopAfterWindow allows the Reader to end after the current window of a scan in SliceOrder.
 func (r *Reader) StopAfterWindow() { r.stopping = true }
+
+// SetMissing says how many more rows of a scan in SliceOrder the caller wants. With none, the Reader ends after
+// its current window.
+func (r *Reader) SetMissing(rows int64) { r.missing, r.stopping = rows, r.stopping || rows == 0 }
 
 // ignoredHints is the read.Narrower of a source that cannot skip rows.
 type ignoredHints struct{}

@@ -43,7 +43,8 @@ type Scan struct {
 	// windows has the first unit of each scan window. It is nil if the scan has neither an order nor pieces.
 	windows []int
 	// cutNext adds a window, and reports false if none is left. It is nil once all have been added.
-	cutNext  func() bool
+	// demand is the rows that its reader still wants, as a multiple of those that it has found, or 0.
+	cutNext  func(demand float64) bool
 	nextTask atomic.Int64
 	// pieceRows has the size of each window of a scan in pieces, or noPiece. It is nil for other scans.
 	pieceRows []int64

@@ -106,7 +106,7 @@ func (s *Scan) cutRangeByRange(ranges []keyRange, shards []schema.Shard) {
 		part.keep((*summary).mayHave)
 		s.addWindow(func() { s.units = part.appendUnits(s.units) })
 	}
-	s.cutNext = func() bool {
+	s.cutNext = func(float64) bool {
 		if later != nil {
 			add(later)
 			return true

@@ -11,6 +11,9 @@ import (
 const (
 	windowSlices = 16
 	windowRows   = 1024
+	// The next window of one series has room for demandMargin times the missing rows, at the rate of the earlier
+	// slices. Those may have had a gap, so it is at most maxGrowth times as long as they are.
+	demandMargin, maxGrowth = 1.25, 16
 )
 
 // maxWindow returns how many slices a window of the scan may have, by the reported row count.
@@ -22,20 +25,26 @@ func (s *Scan) maxWindow() int {
 	if rows == 0 {
 		return windowSlices
 	}
+	if s.readsOneSeries() {
+		rows = max(1, rows/int64(max(s.spec.Series, 1)))
+	}
 	count := int64(s.known / s.spec.Table.Partitions)
 	return int(min(max(windowRows*count/rows, windowSlices), windowRows))
 }
 
 // cutSlices has a set of shards cut into windows by their slices, as far as
 // readers come: the first is one slice, since a reader may want no more than a few rows, and each is
-// twice as long as the one before. cut makes the units of one.
+// twice as long as the one before, or longer for a series with few rows. cut makes the units of one.
 func (s *Scan) cutSlices(set ShardSet, desc, nullsFirst bool, cut func([]schema.Shard)) {
 	null, queue := set.bySlices(desc)
-	want, most := 1, s.maxWindow()
-	s.cutNext = func() bool {
+	want, taken, most := 1, 0, s.maxWindow()
+	s.cutNext = func(demand float64) bool {
 		var shards []schema.Shard
 		if !nullsFirst || len(null) == 0 {
-			shards = queue.take(want)
+			if s.readsOneSeries() { // a slice too many costs it only a search
+				want = min(max(want, int(float64(taken)*min(demandMargin*demand, maxGrowth))), most)
+			}
+			shards, taken = queue.take(want), taken+want
 		}
 		if len(shards) == 0 {
 			if len(null) == 0 {
