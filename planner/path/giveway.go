@@ -9,14 +9,14 @@ import (
 )
 
 // This file bounds the cost of a walk: a plan that follows an index, and usually fetches each row, in the hope of finding
-// the first rows of an order soon. If few rows pass its conditions or joins, it costs many times more than a scan and a
-// sort. So every rule that leaves out a sort passes its plan through giveWay.
+// the first rows of an order soon. If few rows pass its conditions or joins, it costs many times more than a scan
+// and a sort. So every rule that leaves out a sort passes its plan through giveWay.
 
 const (
 	// maxWalked bounds the Most of a walk.
 	maxWalked = 1 << 30
-	// byColumnSpread is how many times quicker than packedRowCost a scan of a few cached columns can be.
-	byColumnSpread = 3
+	// byColumnSpread is how many times quicker than its estimate a plan can be that works on a few cached columns.
+	byColumnSpread = 4
 )
 
 // giveWay returns a plan that runs walk until it has cost about as much as the sort would, and then lets the sort go
@@ -56,12 +56,12 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 	if len(all.feeds) > 0 || givesWay(all.node) {
 		return walk
 	}
-	most := walked(max(scanCost, all.cost))
+	budget := max(scanCost, all.cost)
 	if !isVersions {
-		most = walked(scanCost / byColumnSpread)
+		budget /= byColumnSpread
 	}
 	late := sort.With([]logical.Node{all.node})
-	walk.node = &logical.Choose{Branches: []logical.Node{walk.node, late}, Most: most, Order: sort.Keys, GivesWay: true}
+	walk.node = &logical.Choose{Branches: []logical.Node{walk.node, late}, Most: walked(budget), Order: sort.Keys, GivesWay: true}
 	return walk
 }
 
