@@ -112,6 +112,13 @@ func childProcesses(t *testing.T) (pids []int) {
 	return pids
 }
 
+func totalCPU(t *testing.T, servers []int) (total time.Duration) {
+	for _, pid := range servers {
+		total += serverCPU(t, pid)
+	}
+	return total
+}
+
 // costOfJob runs a driver, and returns the CPU time that the servers have used for each job, including the workers' logins.
 func costOfJob(t *testing.T, driver []string, dsn string, pids []int) time.Duration {
 	args := []string{dsn, strconv.Itoa(*libraryJobs), strconv.Itoa(*libraryWorkers), strconv.Itoa(int(spanFlag.Seconds()))}
@@ -128,19 +135,13 @@ func costOfJob(t *testing.T, driver []string, dsn string, pids []int) time.Durat
 		require.Positive(t, jobs)
 		return jobs
 	}
-	used := func() (total time.Duration) {
-		for _, pid := range pids {
-			total += serverCPU(t, pid)
-		}
-		return total
-	}
 	readCount()
 	newSystem(t, t.Name(), dsn).exec(t, "ANALYZE") // as autovacuum would in a longer run
-	before := used()
+	before := totalCPU(t, pids)
 	_, err = fmt.Fprintln(in)
 	require.NoError(t, err)
 	jobs := readCount()
-	cost := (used() - before) / time.Duration(jobs)
+	cost := (totalCPU(t, pids) - before) / time.Duration(jobs)
 	require.NoError(t, cmd.Wait())
 	return cost
 }

@@ -159,12 +159,7 @@ func (b *tenantBroker) measureFlood() (calm, flooded cycleCost) {
 	return calm, b.measure(r)
 }
 
-func (b *tenantBroker) cpu() (total time.Duration) {
-	for _, pid := range b.servers {
-		total += serverCPU(b.t, pid)
-	}
-	return total
-}
+func (b *tenantBroker) cpu() time.Duration { return totalCPU(b.t, b.servers) }
 
 func (b *tenantBroker) runRounds(r recipe, span time.Duration) (count int64, elapsed time.Duration) {
 	return b.run(b.conns, span, func(c *pgx.Conn, _ int64) (int64, error) {

@@ -54,9 +54,9 @@ func (b *broker) leaseBesideLoad() time.Duration {
 	return times[len(times)*99/100]
 }
 
-// cycleBesideMove moves the queue to another group. It returns the rate of the cycle meanwhile, and how long the move took.
-func (b *broker) cycleBesideMove() (rate float64, took time.Duration) {
-	moved := make(chan error, 1)
+// cycleBesideMove moves the queue to another group. It returns the cost of the cycle meanwhile, and how long the move took.
+func (b *broker) cycleBesideMove(cpu func() time.Duration) (_ cycleCost, took time.Duration) {
+	moved, before := make(chan error, 1), cpu()
 	go func() {
 		_, err := b.s.conn.Exec(b.t.Context(), `SELECT fasti.move_shards('messages', (SELECT min(group_id) FROM fasti.groups
 			WHERE group_id > 0 AND group_id NOT IN (SELECT group_id FROM fasti.shards WHERE table_name = 'messages')))`)
@@ -69,5 +69,5 @@ func (b *broker) cycleBesideMove() (rate float64, took time.Duration) {
 		return b.handle(c, n%int64(*timelineBuckets))
 	})
 	require.NoError(b.t, <-moved)
-	return perSecond(count, took), took
+	return cycleCost{perSecond(count, took), float64((cpu() - before).Microseconds()) / float64(count)}, took
 }

@@ -134,8 +134,12 @@ func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
 			size, r.load, r.cycle.rate, r.cycle.micros, server.MaxRSS(t)>>20)
 		printf(t, "  stored in %d of the groups\n", b.count("SELECT count(DISTINCT group_id) FROM fasti.shards WHERE table_name = 'messages'"))
 		if *timelineMove {
-			rate, took := b.cycleBesideMove()
-			printf(t, "  during a move of %.0f s, the cycle keeps %.2f of its rate\n", took.Seconds(), rate/r.cycle.rate)
+			// The work of a move is on the followers too.
+			cpu := func() time.Duration { return totalCPU(t, childProcesses(t)) }
+			before := b.medianCycle(cpu)
+			during, took := b.cycleBesideMove(cpu)
+			printf(t, "  during a move of %.0f s, the cycle keeps %.2f of its rate; all nodes use %.0f µs for a message instead of %.0f\n",
+				took.Seconds(), during.rate/before.rate, during.micros, before.micros)
 		}
 		if !isAlone {
 			continue
