@@ -155,11 +155,3 @@ func TestLoad(t *testing.T) {
 	require.Equal(t, []float64{1, 1}, load(series, 2))
 	require.Equal(t, []float64{1, 1}, load(series[:1], 1))
 }
-
-// A copy rests in proportion to the writes beside it, and always goes on working for a part of the time.
-func TestRestAfter(t *testing.T) {
-	const took = 10 * time.Millisecond
-	require.Zero(t, restAfter(took, 0))
-	require.Equal(t, time.Millisecond, restAfter(took, 1000))
-	require.Equal(t, 4*took, restAfter(took, 300_000))
-}

@@ -240,7 +240,6 @@ func (s *server) read(x *export, page uint64, out *wire.Writer) (err error) {
 	out.Bytes(x.last.Pairs)
 	out.Int(int64(x.last.Shards))
 	out.Bool(x.last.CaughtUp)
-	out.Int(int64(x.last.Fresh))
 	return nil
 }
 

@@ -32,8 +32,6 @@ const (
 	stepTimeout = time.Minute
 	// progressEvery is how often the record gets the progress of the copy.
 	progressEvery = 2 * time.Second
-	// Beside writes of about 1 MB a second or more, a copy works for a fifth of the time.
-	restPerByte, maxRestFactor = time.Microsecond, 4
 )
 
 var errUndone = fmt.Errorf("%w: the move has been undone", cluster.ErrCannotMove)
@@ -141,17 +139,8 @@ func (m *Mover) lockWriters(ctx context.Context, tx *txn.Txn, storage schema.Tab
 // catchUp copies at least everything that the source had applied before the call.
 func (t *transfer) catchUp(ctx context.Context) error {
 	for {
-		began := time.Now()
-		caughtUp, fresh, err := t.copyPage(ctx)
-		if caughtUp || err != nil {
+		if caughtUp, err := t.copyPage(ctx); caughtUp || err != nil {
 			return err
-		}
-		if rest := restAfter(time.Since(began), fresh); rest > 0 {
-			select {
-			case <-time.After(rest):
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
 		}
 		admission.TaskOf(ctx).Pace(ctx)
 		if time.Since(t.reported) >= progressEvery {
@@ -163,41 +152,30 @@ func (t *transfer) catchUp(ctx context.Context) error {
 	}
 }
 
-// restAfter returns how long the copy rests after a page, for the sake of the shards' writers. Admission
-// cannot do that, because the work is in the flushes and compactions of the target's replicas. There is
-// no rest while nobody writes, or while new writes wait to be copied.
-func restAfter(took time.Duration, freshBytes int64) time.Duration {
-	return min(maxRestFactor*took, time.Duration(freshBytes)*restPerByte)
-}
-
-// copyPage returns the replica.Page's CaughtUp and Fresh.
-func (t *transfer) copyPage(ctx context.Context) (caughtUp bool, fresh int64, err error) {
+func (t *transfer) copyPage(ctx context.Context) (caughtUp bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	m, view := &t.record, t.opts.Cluster.View()
 	if node := view.FullNode(m.To); node != 0 {
-		return false, 0, fmt.Errorf("%w: the disk of node %d is nearly full", cluster.ErrCannotMove, node)
+		return false, fmt.Errorf("%w: the disk of node %d is nearly full", cluster.ErrCannotMove, node)
 	}
 	if m.Reason != cluster.MoveRequested && !view.BalancesShards() {
-		return false, 0, fmt.Errorf("%w: balancing has been turned off", cluster.ErrCannotMove)
+		return false, fmt.Errorf("%w: balancing has been turned off", cluster.ErrCannotMove)
 	}
 	var pairs []byte
 	err = t.call(ctx, m.From, methodRead, &step{id: m.ID, token: t.token, page: t.read}, func(r *wire.Reader) {
 		pairs, m.CopiedShards, caughtUp = r.Bytes(), r.Int(), r.Bool()
-		if r.HasMore() { // earlier releases lack it
-			fresh = r.Int()
-		}
 	})
 	if t.read++; err != nil || len(pairs) == 0 {
-		return caughtUp, fresh, err
+		return caughtUp, err
 	}
 	if err := t.call(ctx, m.To, methodReceive, &step{id: m.ID, page: t.sent, data: pairs}, nil); err != nil {
-		return false, 0, err
+		return false, err
 	}
 	t.sent++
 	m.CopiedBytes += int64(len(pairs))
 	t.opts.Counters.CopiedBytes.Add(int64(len(pairs)))
-	return caughtUp, fresh, nil
+	return caughtUp, nil
 }
 
 // switchOver completes the copy and gives the shards to the target. tx has the table's lock.

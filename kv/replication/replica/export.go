@@ -52,9 +52,6 @@ type Page struct {
 	Shards int
 	// CaughtUp means that the pages so far have everything that was applied before this one was asked for.
 	CaughtUp bool
-	// Fresh is how many bytes the shards have been written since the last page. It is 0 while such writes
-	// wait for a later page.
-	Fresh int
 }
 
 // tap collects the writes that the applier makes to the shards of a move.
@@ -203,12 +200,9 @@ func (x *Export) Storage() schema.TableID { return x.tap.move.table() }
 // parts are turned into ordinary ones. The codec for that must be newer than the Export, and include
 // the dropped columns. After an error the Export is of no more use.
 func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
-	// New writes get only a part of a page, so that they cannot keep the snapshot from being sent.
-	if p.Pairs, p.CaughtUp, err = x.tap.take(size - size/4); err != nil {
+	// New writes get only half of a page, so that they cannot keep the snapshot from being sent.
+	if p.Pairs, p.CaughtUp, err = x.tap.take(size / 2); err != nil {
 		return p, err
-	}
-	if p.CaughtUp {
-		p.Fresh = len(p.Pairs)
 	}
 	p.Pairs = sortPairs(p.Pairs)
 	shards := x.tap.move.Shards

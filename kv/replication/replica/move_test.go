@@ -99,23 +99,6 @@ func TestMoveKeepsHistory(t *testing.T) {
 	require.Empty(t, m.peek(1, old, "a"))
 }
 
-// A page reports new writes only if no more of them wait, because the mover then rests.
-func TestMoveReportsFreshWrites(t *testing.T) {
-	m := newTestMove(t)
-	m.mustCommit(1, insert("a", "1"), insert("b", "1"))
-	m.begin()
-	fresh := func() int {
-		p, err := m.export.Next(nil, 2)
-		require.NoError(t, err)
-		return p.Fresh
-	}
-	require.Zero(t, fresh())
-	m.mustCommit(1, update("a", "2"), update("b", "2"))
-	require.Zero(t, fresh())
-	require.Positive(t, fresh())
-	require.Zero(t, fresh())
-}
-
 // A reader of a single table may pass below the group's horizon, but not once its shards have left (V5).
 // Reads of the past, which know of the move, still get the history of the table's other shards.
 func TestMoveRefusesOlderTableReaders(t *testing.T) {
