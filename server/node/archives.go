@@ -18,7 +18,7 @@ const archiveHealthEvery = 2 * time.Second
 // coordinator finishes the removals of a dead one.
 func (n *Node) openArchives(c *coordinator) {
 	c.archives = &slicearchive.Service{
-		Store: n.meta, Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Now,
+		Store: n.meta, Alive: c.registration.Alive(), Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Now,
 		CheckPlace: backupWorker{n: n}.Check, WarnAboutPlace: datadir.WarnAboutBackups,
 		DisownIfCopy: func(ctx context.Context) error { return n.disownPlaces(ctx, c) },
 		Logger:       n.log.With(slog.String("component", "archive")),

@@ -107,11 +107,21 @@ func (s *Service) Confirm(ctx context.Context, t *schema.Table, shards []schema.
 	}
 	starts := s.liveStarts(t, shards)
 	var current map[string]bool
-	if err := s.atSnapshot(ctx, func(tx *txn.Txn) (err error) {
+	findCurrent := func(tx *txn.Txn) (err error) {
 		current, err = s.currentPieces(ctx, tx, t, r.Pending, shards, starts)
 		return err
-	}); err != nil {
+	}
+	if err := s.atSnapshot(ctx, findCurrent); err != nil {
 		return nil, err
+	}
+	if busy := alwaysWritten(t, r.Pending, current, shards); len(busy) > 0 {
+		s.catchUp(ctx, t, busy)
+		if err := s.reload(ctx, r); err != nil {
+			return nil, err
+		}
+		if err := s.atSnapshot(ctx, findCurrent); err != nil {
+			return nil, err
+		}
 	}
 	view := s.Cluster.View()
 	expired := expiredIn(view, t.Storage())

@@ -51,7 +51,7 @@ func newEnv(t *testing.T) *env {
 	n := txntest.Start(t, nil)
 	e := &env{Node: n, T: t, store: &crashingStore{n.Meta, math.MaxInt}}
 	e.service = &Service{
-		Store: e.store, Catalog: n.Catalog, Cluster: n.Cluster, DB: n.DB, Memory: op.NewAccount(nil, 64<<20), Clock: time.Now,
+		Store: e.store, Alive: etcd.Cond{Key: "/fenced/never"}, Catalog: n.Catalog, Cluster: n.Cluster, DB: n.DB, Memory: op.NewAccount(nil, 64<<20), Clock: time.Now,
 		CheckPlace: func(context.Context, string) error { return nil }, WarnAboutPlace: func(string) string { return "" },
 		DisownIfCopy: func(context.Context) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 	}

@@ -9,7 +9,8 @@
 //  1. Prepare records the piece, writes its files, reads each back, and records that it is complete.
 //     Writers go on meanwhile.
 //  2. Confirm runs under the table's lock. It checks that the slices have no commit after the snapshot,
-//     and flags the piece as dropping. It does not touch the place.
+//     and flags the piece as dropping. It touches the place only to write a small piece again whose
+//     slices are written all the time (catchup.go).
 //  3. The caller marks the slices as expired in the metadata. That is the commit point. A piece has no more
 //     slices than one transaction of the metadata store can mark.
 //  4. Settle forgets the piece, whose files are then final. Only afterwards does the metadata forget the
@@ -21,9 +22,18 @@
 // only the holder of the table's lock knows that nobody is between steps 2 and 3. It precedes every other
 // expiry of shards, and Confirm flags no piece with an expired shard, so nothing else looks like step 3.
 //
-// Every step is a compare-and-swap of the archive's record, so two nodes cannot both go on with a piece. An
-// advisory lock only spares them wasted work. No name is used twice, so a stalled node overwrites nothing.
-// Sweep deletes the files of an abandoned piece once more, in case such a node has added one.
+// # Stalled nodes
+//
+// A node may stall at any step, lose its locks, and go on later. Every step is therefore a compare-and-swap of
+// the archive's record, under two further conditions:
+//
+//   - The node's coordinator is not fenced. It then still has the table's lock, without which it must not
+//     change a flag.
+//   - To add a piece, its Prepare is the latest one. Two pieces with the same rows would both be current.
+//     An advisory lock only spares nodes this wasted work.
+//
+// No name is used twice, so a stalled node overwrites nothing. It deletes a file again if the piece was abandoned
+// while it stored that. Sweep deletes the files of an abandoned piece once more, in case the node dies in between.
 //
 // # Storage
 //

@@ -70,12 +70,7 @@ func (s *Service) Prepare(ctx context.Context, t *schema.Table, shards []schema.
 }
 
 func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shards []schema.ShardID) (err error) {
-	defer func() { // as with a statement, a bug must not end the node
-		if p := recover(); p != nil {
-			s.Logger.Error("archiving panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
-			err = fmt.Errorf("internal error: %v", p)
-		}
-	}()
+	defer s.recoverInto(&err)
 	f, err := open(ctx, r)
 	if err != nil {
 		return err
@@ -111,8 +106,10 @@ func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shard
 			}
 		}
 	}
+	outdated := slices.DeleteFunc(slices.Clone(r.Pending), func(p piece) bool { return current[p.ID] || p.Snapshot == 0 || p.Storage != t.Storage() })
+	f.writer = newID()
 	if err := s.update(ctx, r, func(r *record) error {
-		r.Pass = max(r.Pass, f.label.Pass+1)
+		r.Pass, r.Writer = max(r.Pass, f.label.Pass+1), f.writer
 		r.watch(s.Clock(), starts)
 		r.abandon(s.Clock(), func(p piece) bool {
 			// A piece of other slices may be that of a drop_chunks which has yet to commit.
@@ -135,12 +132,20 @@ func (s *Service) prepare(ctx context.Context, r *record, t *schema.Table, shard
 	}
 	for _, batch := range batches {
 		for len(batch) > 0 && len(r.Pending) < maxPending {
-			if batch, err = s.writePiece(ctx, f, t, batch); err != nil {
+			if batch, err = s.writePiece(ctx, f, t, batch, outdated); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// recoverInto, if deferred, turns a panic into an error. As with a statement, a bug must not end the node.
+func (s *Service) recoverInto(err *error) {
+	if p := recover(); p != nil {
+		s.Logger.Error("archiving panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
+		*err = fmt.Errorf("internal error: %v", p)
+	}
 }
 
 // fit divides some starts into lists whose shards expire at once, as those of a piece must.

@@ -35,6 +35,8 @@ type record struct {
 	Table   schema.TableID `json:"table"`
 	Place   string         `json:"place"`
 	Folder  string         `json:"folder"`
+	// Writer identifies the latest Prepare, which alone may add pieces.
+	Writer string `json:"writer,omitempty"`
 	// Pending has at most maxPending pieces, in no order.
 	Pending   []piece     `json:"pending,omitempty"`
 	Abandoned []abandoned `json:"abandoned,omitempty"`
@@ -92,6 +94,9 @@ type piece struct {
 	Before int64  `json:"before,omitempty"`
 	Digest uint64 `json:"digest,omitempty"`
 	Files  int    `json:"files,omitempty"`
+	Bytes  int64  `json:"bytes,omitempty"`
+	// Rewrites counts the earlier pieces with some of these slices that have become outdated.
+	Rewrites int `json:"rewrites,omitempty"`
 	// IsDropping is the flag that Confirm sets.
 	IsDropping bool `json:"dropping,omitempty"`
 }
@@ -117,13 +122,18 @@ func (r *record) abandon(now time.Time, fits func(piece) bool) {
 	})
 }
 
+// position returns the index of a piece in Pending, or -1.
+func (r *record) position(id string) int {
+	return slices.IndexFunc(r.Pending, func(p piece) bool { return p.ID == id })
+}
+
 func (r *record) isAbandoned(id string) bool {
 	return slices.ContainsFunc(r.Abandoned, func(a abandoned) bool { return a.ID == id })
 }
 
 // isFinal reports whether the rows of a piece in the folder have left their table.
 func (r *record) isFinal(id string) bool {
-	return !r.isAbandoned(id) && !slices.ContainsFunc(r.Pending, func(p piece) bool { return p.ID == id })
+	return !r.isAbandoned(id) && r.position(id) < 0
 }
 
 // path returns the folder as a user writes it.
@@ -169,10 +179,11 @@ func (r *record) encode() ([]byte, error) {
 	return schema.AppendRecord(nil, recordVersion, func(b []byte) []byte { return append(b, body...) }), err
 }
 
-var errReplaced = errors.New("the archive was claimed again meanwhile")
+var errReplaced = errors.New("another table or node has taken over the archive meanwhile")
 
 // update changes a record atomically, and leaves the result in r. It fails if the record has passed to
-// another table. change may be called again, and then sees its own change after a write of unknown outcome.
+// another table, or this node is fenced. change may be called again, and then sees its own change after a
+// write of unknown outcome.
 func (s *Service) update(ctx context.Context, r *record, change func(*record) error) error {
 	return s.Store.Retry(ctx, func(ctx context.Context) error {
 		stored, err := s.load(ctx, r.Token)
@@ -189,16 +200,33 @@ func (s *Service) update(ctx context.Context, r *record, change func(*record) er
 		}
 		after, err := next.encode()
 		if err == nil && !slices.Equal(before, after) {
-			key := recordPrefix + r.Token
-			var result etcd.TxnResult
-			result, err = s.Store.Txn(ctx, etcd.Txn{If: []etcd.Cond{{Key: key, ModRev: next.modRev}}, Then: []etcd.Op{etcd.Put(key, after)}})
-			if err == nil && !result.OK {
-				err = etcd.ErrConflict
-			}
+			err = s.replace(ctx, next, after)
 		}
 		if err == nil {
 			*r = *next
 		}
 		return err
 	})
+}
+
+// reload brings r up to date. It fails if the record has passed to another table.
+func (s *Service) reload(ctx context.Context, r *record) error {
+	return s.update(ctx, r, func(*record) error { return nil })
+}
+
+// replace stores data as the record r. It returns etcd.ErrConflict if that has changed since it was loaded.
+func (s *Service) replace(ctx context.Context, r *record, data []byte) error {
+	key := recordPrefix + r.Token
+	result, err := s.Store.Txn(ctx, etcd.Txn{If: []etcd.Cond{s.Alive, {Key: key, ModRev: r.modRev}}, Then: []etcd.Op{etcd.Put(key, data)}})
+	if err != nil || result.OK {
+		return err
+	}
+	// The store does not say which condition has failed.
+	switch result, err = s.Store.Txn(ctx, etcd.Txn{If: []etcd.Cond{s.Alive}}); {
+	case err != nil:
+		return err
+	case result.OK:
+		return etcd.ErrConflict
+	}
+	return errReplaced
 }

@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
@@ -17,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/service/backup/place"
 	"github.com/dejaq/fasti/server/service/slicearchive/shelf"
@@ -33,7 +35,9 @@ const (
 // Service writes the archives of tables. It is safe for concurrent use, also with the services of other
 // nodes. All fields are required.
 type Service struct {
-	Store   Store
+	Store Store
+	// Alive is the condition that the node's coordinator has not been fenced, and so still has its table locks.
+	Alive   etcd.Cond
 	Catalog *catalog.Catalog
 	Cluster *cluster.Cluster
 	DB      *txn.DB
@@ -61,6 +65,10 @@ type folder struct {
 	place.Place
 	*record
 	label shelf.Label
+	// writer is the ID under which Prepare has become the record's Writer.
+	writer string
+	// rowsRead counts the rows that the workers of that Prepare have read.
+	rowsRead atomic.Int64
 }
 
 // open opens the place of r, and checks that the folder is still that of r. The caller closes it.
@@ -82,7 +90,7 @@ func open(ctx context.Context, r *record) (*folder, error) {
 		p.Close()
 		return nil, err
 	}
-	return &folder{p, r, label}, nil
+	return &folder{Place: p, record: r, label: label}, nil
 }
 
 func (r *record) owns(l shelf.Label) bool { return l.Token == r.Token && l.Pass <= r.Pass }
@@ -158,7 +166,7 @@ func (s *Service) Files(ctx context.Context, t *schema.Table) ([]shelf.File, err
 	}
 	// A piece that began during the listing is pending only in the later record.
 	before := *r
-	if err := s.update(ctx, r, func(*record) error { return nil }); err != nil {
+	if err := s.reload(ctx, r); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(files, func(f shelf.File) bool { return !r.isFinal(f.Piece) || before.isAbandoned(f.Piece) }), nil

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -12,9 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/layout"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/ddl"
@@ -22,91 +19,23 @@ import (
 	"github.com/dejaq/fasti/server/service/slicearchive/shelf"
 )
 
-const (
-	// A file is kept in memory, and ends at maxFileBytes or at this fraction of the memory for statements.
-	maxFileBytes, fileShare = 32 << 20, 16
-	// copiesOfFile is how often a file is in memory at most: as pages, as a whole, and as it was read back.
-	copiesOfFile = 3
-	// pieceTime is how long a piece takes further slices. It bounds the work that a crash or a late
-	// row wastes, and how long a snapshot holds up garbage collection.
-	pieceTime = 30 * time.Second
-)
+// copiesOfFile is how often a file is in memory at most: as pages, as a whole, and as it was read back.
+const copiesOfFile = 3
 
-// writePiece archives the first of some slices, and perhaps further ones. It returns the rest.
-func (s *Service) writePiece(ctx context.Context, f *folder, t *schema.Table, starts []int64) (rest []int64, _ error) {
-	p := piece{ID: newID(), Storage: t.Storage(), Begun: s.Clock()}
-	position := func(r *record) int {
-		return slices.IndexFunc(r.Pending, func(other piece) bool { return other.ID == p.ID })
-	}
-	if err := s.update(ctx, f.record, func(r *record) error {
-		if position(r) < 0 && !r.isAbandoned(p.ID) {
-			r.Pending = append(r.Pending, p)
-		}
-		return nil
-	}); err != nil {
-		return nil, err
-	}
-	w := &pieceWriter{folder: f, piece: p.ID, now: p.Begun, memory: s.Memory.Child("archive")}
-	w.fileBytes = min(maxFileBytes, s.Memory.Limit()/fileShare)
-	defer w.memory.Close()
-	if err := s.atSnapshot(ctx, func(tx *txn.Txn) (err error) {
-		if t, err = s.renew(t); err != nil {
-			return err
-		}
-		p.Snapshot, rest = tx.Snapshot.ReadTS(), starts
-		w.describe(t, p.Snapshot)
-		for end := time.Now().Add(pieceTime); len(rest) > 0 && time.Now().Before(end); {
-			// The slices of a merged shard are read together, because each scan reads the whole shard.
-			n := 1
-			if merged := s.Cluster.View().Merged(t.Storage()).At(rest[0]); merged != nil {
-				n, _ = slices.BinarySearch(rest, merged.End)
-			}
-			if err := w.copySlices(ctx, tx, rest[:n]); err != nil {
-				return err
-			}
-			rest = rest[n:]
-		}
-		return nil
-	}); err != nil {
-		return nil, err
-	}
-	if err := w.finishFile(ctx); err != nil {
-		return nil, err
-	}
-	done := starts[:len(starts)-len(rest)]
-	p.From, p.Before, p.Digest, p.Files = done[0], endOf(t, done), digestOf(done), w.files
-	s.Logger.Info("archived slices", slog.String("table", t.Name), slog.String("piece", p.ID), slog.Int("slices", len(done)), slog.Int("files", p.Files))
-	return rest, s.update(ctx, f.record, func(r *record) error {
-		i := position(r)
-		if i < 0 {
-			return errReplaced
-		}
-		if r.Pending[i].Snapshot == 0 { // a repeated attempt must not take a flag back
-			r.Pending[i] = p
-		}
-		return nil
-	})
-}
-
-// pieceWriter writes the files of one piece.
-type pieceWriter struct {
-	folder *folder
-	piece  string
-	// now is the instant by which rows with a ttl_column are judged.
-	now       time.Time
-	memory    *op.Account
-	fileBytes int64
+// fileWriter writes some files of a piece, one after the other. It belongs to one goroutine.
+type fileWriter struct {
+	*pieceWriter
+	memory *op.Account
 
 	layout      layout.Layout
 	fields      []parquetenc.Field
 	types       []types.Type
 	description shelf.Description
 
-	// files counts the finished files. out is nil between two files.
-	files int
-	out   *parquetenc.Writer
-	data  bytes.Buffer
-	file  shelf.File
+	// out is nil between two files.
+	out  *parquetenc.Writer
+	data bytes.Buffer
+	file shelf.File
 
 	selected []uint16
 	window   vector.Window
@@ -114,7 +43,7 @@ type pieceWriter struct {
 }
 
 // describe derives the columns and the metadata of the files from t.
-func (w *pieceWriter) describe(t *schema.Table, snapshot schema.Timestamp) {
+func (w *fileWriter) describe(t *schema.Table) {
 	w.layout = layout.Of(t)
 	for _, c := range t.Columns {
 		base := c.Type.Base()
@@ -122,7 +51,7 @@ func (w *pieceWriter) describe(t *schema.Table, snapshot schema.Timestamp) {
 		w.fields = append(w.fields, parquetenc.Field{Name: c.Name, OID: base.OID(), Type: base.String(), ID: int(c.ID), NotNull: c.NotNull, AsDeltas: true})
 	}
 	d := shelf.Description{
-		Origin: fmt.Sprint(w.folder.Token, "-", t.ID), Snapshot: snapshot,
+		Origin: fmt.Sprint(w.folder.Token, "-", t.ID), Snapshot: w.piece.Snapshot,
 		TimeColumn: t.Time, TimeUnit: t.TimeUnit, Options: map[string]string{},
 	}
 	if t.Columns[t.Time].Type.ID == types.Date {
@@ -138,26 +67,21 @@ func (w *pieceWriter) describe(t *schema.Table, snapshot schema.Timestamp) {
 	w.description = d
 }
 
-// copySlices writes the rows of some slices. It reads the storage itself, so row security hides none.
-func (w *pieceWriter) copySlices(ctx context.Context, tx *txn.Txn, starts []int64) error {
-	t := w.layout.Table
-	spec := read.Whole(t)
-	spec.Lo, spec.Hi, spec.Nulls = starts[0], endOf(t, starts), false
-	return read.EachBatch(ctx, tx, spec, func(b *vector.Batch) error {
-		first, last := w.selectRows(b, starts)
-		if len(w.selected) == 0 {
-			return nil
-		}
-		if len(w.selected) < b.Len {
-			b = w.window.Select(b, w.selected)
-		}
-		return w.add(ctx, b, unixMicros(t, first), unixMicros(t, last))
-	})
+// copyBatch writes those rows of b that belong to some slices.
+func (w *fileWriter) copyBatch(ctx context.Context, b *vector.Batch, starts []int64) error {
+	first, last := w.selectRows(b, starts)
+	if len(w.selected) == 0 {
+		return nil
+	}
+	if len(w.selected) < b.Len {
+		b = w.window.Select(b, w.selected)
+	}
+	return w.add(ctx, b, unixMicros(w.layout.Table, first), unixMicros(w.layout.Table, last))
 }
 
 // selectRows selects the rows of b that lie in some slices and have not expired, and returns the bounds of
 // their times. A scan also returns other rows of a merged shard.
-func (w *pieceWriter) selectRows(b *vector.Batch, starts []int64) (first, last int64) {
+func (w *fileWriter) selectRows(b *vector.Batch, starts []int64) (first, last int64) {
 	t := w.layout.Table
 	times := w.flat.Flatten(b.Cols[t.Time], b.Rows())
 	ttl, expires := t.TTL()
@@ -181,7 +105,7 @@ func (w *pieceWriter) selectRows(b *vector.Batch, starts []int64) (first, last i
 			before = t.SliceEnd(from)
 			_, isWanted = slices.BinarySearch(starts, from)
 		}
-		if !isWanted || expires && !b.Cols[ttl.Column].IsNull(row) && b.Cols[ttl.Column].Int(row) <= ttl.Reached(w.now.UnixMicro()) {
+		if !isWanted || expires && !b.Cols[ttl.Column].IsNull(row) && b.Cols[ttl.Column].Int(row) <= ttl.Reached(w.piece.Begun.UnixMicro()) {
 			continue
 		}
 		w.selected, first, last = append(w.selected, uint16(row)), min(first, us), max(last, us)
@@ -190,7 +114,7 @@ func (w *pieceWriter) selectRows(b *vector.Batch, starts []int64) (first, last i
 }
 
 // add writes a batch, whose times lie in [first, last].
-func (w *pieceWriter) add(ctx context.Context, b *vector.Batch, first, last int64) error {
+func (w *fileWriter) add(ctx context.Context, b *vector.Batch, first, last int64) error {
 	// A numeric that needs another type begins a new file, which spares a first pass over all rows.
 	hasChanged, err := parquetenc.Measure(w.fields, b)
 	if err == nil && hasChanged {
@@ -198,7 +122,7 @@ func (w *pieceWriter) add(ctx context.Context, b *vector.Batch, first, last int6
 	}
 	if err == nil && w.out == nil {
 		w.data.Reset()
-		w.file = shelf.File{Piece: w.piece, First: first, Last: last}
+		w.file = shelf.File{Piece: w.piece.ID, First: first, Last: last}
 		w.out, err = parquetenc.NewWriter(&w.data, w.fields)
 	}
 	if err == nil {
@@ -215,8 +139,8 @@ func (w *pieceWriter) add(ctx context.Context, b *vector.Batch, first, last int6
 	return w.finishFile(ctx)
 }
 
-// finishFile stores the current file, if there is one, and reads it back.
-func (w *pieceWriter) finishFile(ctx context.Context) error {
+// finishFile stores the current file, if there is one.
+func (w *fileWriter) finishFile(ctx context.Context) error {
 	out := w.out
 	if w.out = nil; out == nil {
 		return nil
@@ -227,15 +151,5 @@ func (w *pieceWriter) finishFile(ctx context.Context) error {
 	if err := out.Close(); err != nil {
 		return err
 	}
-	data := w.data.Bytes()
-	name := w.folder.Folder + "/" + shelf.NameOf(w.file, w.files, data)
-	if err := w.folder.Put(ctx, name, data); err != nil {
-		return err
-	}
-	w.files++
-	stored, err := w.folder.Get(ctx, name, int64(len(data)))
-	if err == nil && !bytes.Equal(stored, data) {
-		err = fmt.Errorf("the place has not stored %s as it was written", name)
-	}
-	return err
+	return w.store(ctx, w.file, w.data.Bytes())
 }
