@@ -47,7 +47,7 @@ func TestArchiveRate(t *testing.T) {
 	fasti.exec(t, "VACUUM readings")
 	fasti.exec(t, "SELECT fasti.hold_work('all', '1 hour')")
 
-	const tries = 5
+	const tries = 3
 	var ourCPU, ourWall, theirCPU, theirWall []float64
 	var place, file string
 	for range tries {
@@ -70,5 +70,5 @@ func TestArchiveRate(t *testing.T) {
 	median := func(times []float64) float64 { return slices.Sorted(slices.Values(times))[tries/2] }
 	t.Logf("Fasti  %5.0f ms of CPU, %5.0f ms elapsed, %.1f MB", median(ourCPU), median(ourWall), float64(sizeOfFiles(t, place))/1e6)
 	t.Logf("DuckDB %5.0f ms of CPU, %5.0f ms elapsed, %.1f MB", median(theirCPU), median(theirWall), float64(sizeOfFiles(t, file))/1e6)
-	t.Logf("Fasti's time / DuckDB's: CPU %.2f, elapsed %.2f", median(ourCPU)/median(theirCPU), median(ourWall)/median(theirWall))
+	t.Logf("Fasti's time / DuckDB's, medians of %d: elapsed %.2f, CPU %.2f", tries, median(ourWall)/median(theirWall), median(ourCPU)/median(theirCPU))
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,7 +24,8 @@ type chore struct {
 	name          string
 	before, after []string
 	run           func(*workday) error
-	needsCluster  bool
+	// Only Fasti has the chores that need it or a cluster.
+	needsFasti, needsCluster bool
 }
 
 const (
@@ -54,7 +56,7 @@ var usualChores = []chore{
 	{name: "nothing-again", run: inTurn("SELECT 1")},
 }
 
-// Of furtherChores, merge and transaction change the rows of copy. The others stand alone.
+// Of furtherChores, merge and transaction change the rows of copy, and archive follows retention. The others stand alone.
 var furtherChores = []chore{
 	{name: "copy", run: func(d *workday) error { return d.copyMessages(d.connect(), d.rows, time.Now().AddDate(0, 0, 9)) }},
 	{name: "merge", run: inTurn("MERGE INTO messages m USING (SELECT id FROM messages" + inCampaign +
@@ -87,6 +89,9 @@ var furtherChores = []chore{
 	{name: "add-column", run: inTurn("ALTER TABLE messages ADD COLUMN attempts int NOT NULL DEFAULT 0")},
 	{name: "move", needsCluster: true, run: inTurn(`SELECT fasti.move_shards('messages', (SELECT group_id FROM fasti.groups g WHERE group_id > 0
 		ORDER BY (SELECT count(*) FROM fasti.shards s WHERE table_name = 'messages' AND s.group_id = g.group_id), 1 LIMIT 1))`)},
+	// These two remove about as many readings: the older half, and then the rest.
+	{name: "retention", needsFasti: true, run: func(d *workday) error { return d.retain(*workdayHistory / dayDevices / 2) }},
+	{name: "archive", needsFasti: true, run: (*workday).archiveReadings},
 }
 
 func chooseChores(t *testing.T, names string) (chosen []chore) {
@@ -115,6 +120,24 @@ func (d *workday) exec(statements ...string) error {
 		_, err = c.Exec(d.t.Context(), strings.ReplaceAll(statements[i], ":rows", strconv.Itoa(d.rows)))
 	}
 	return errors.Join(err, c.Close(d.t.Context()))
+}
+
+// retain lets the retention job drop the readings that are older than some minutes, apart from the last two hours.
+func (d *workday) retain(minutes int) error {
+	return d.exec(fmt.Sprintf("ALTER TABLE readings SET (retention = '%d minutes')", max(minutes, 120)),
+		"SELECT fasti.run_work('retention')", "ALTER TABLE readings RESET (retention)")
+}
+
+// archiveReadings lets the retention job write the old readings to a directory.
+func (d *workday) archiveReadings() error {
+	place := d.t.TempDir()
+	if err := errors.Join(d.exec("SELECT fasti.archive_slices('readings', '"+place+"')"), d.retain(0)); err != nil {
+		return err
+	}
+	if files, err := filepath.Glob(filepath.Join(place, "*", "*.parquet")); len(files) == 0 {
+		return errors.Join(errors.New("nothing was archived"), err)
+	}
+	return nil
 }
 
 // cancelCampaign has a transaction cancelled after all its writes, when there is most to undo.

@@ -59,7 +59,8 @@ func (d *workday) run(chores []chore) dayResult {
 	printf(d.t, "\n")
 	results := dayResult{}
 	for _, c := range chores {
-		if c.needsCluster && (!d.isFasti || d.nodes == 1) {
+		isFastiOnly := c.needsFasti || c.needsCluster
+		if isFastiOnly && !d.isFasti || c.needsCluster && d.nodes == 1 {
 			continue
 		}
 		// Preparing and cleaning up are not timed, but the waits that they cause do count.
@@ -82,7 +83,7 @@ func (d *workday) run(chores []chore) dayResult {
 			printf(d.t, " | %6.1f %6.0f %6.0f", millis(median(waits)), millis(waits[len(waits)*99/100]), millis(slices.Max(waits)))
 		}
 		printf(d.t, "\n")
-		if result.producersMedian = median(all["producers"]); c.needsCluster {
+		if result.producersMedian = median(all["producers"]); isFastiOnly {
 			result.took = 0
 		}
 		results[c.name] = result

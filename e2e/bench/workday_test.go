@@ -137,6 +137,14 @@ func printWorkdayRatios(t *testing.T, chores []chore, fasti, postgres dayResults
 	if before, after := producers("nothing"), producers("nothing-again"); before > 0 && after > 0 {
 		printQuotient(t, "producers' median in nothing-again ÷ in nothing", after, before)
 	}
+	longest := func(name string) time.Duration {
+		return fasti.median(func(day dayResult) time.Duration { return day[name].longestWait })
+	}
+	for _, other := range []string{"nothing", "retention"} {
+		if with, without := longest("archive"), longest(other); with > 0 && without > 0 {
+			printQuotient(t, "longest wait in archive ÷ in "+other, with, without)
+		}
+	}
 	if len(postgres) == 0 {
 		return
 	}
