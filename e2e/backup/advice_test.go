@@ -15,16 +15,29 @@ import (
 	"github.com/dejaq/fasti/internal/gotest"
 )
 
-// TestKeptSequenceIsReported restores a table whose rows are ahead of a sequence that it shares.
-func TestKeptSequenceIsReported(t *testing.T) {
+// TestSharedSequenceCatchesUp restores a table whose rows may be ahead of a sequence that it shares.
+func TestSharedSequenceCatchesUp(t *testing.T) {
 	gotest.Slow(t)
 	fastitest.Parallel(t)
 	node, place := startNode(t), t.TempDir()
-	psql(t, node, "CREATE SEQUENCE ids START 50", "CREATE TABLE t (id int DEFAULT nextval('ids'))", "INSERT INTO t DEFAULT VALUES")
+	psql(t, node, "CREATE SEQUENCE ids START 5000000000", "CREATE TABLE t (id bigint DEFAULT nextval('ids'))", "INSERT INTO t DEFAULT VALUES")
 	backUp(t, node, place)
-	psql(t, node, "DROP TABLE t", "ALTER SEQUENCE ids RESTART WITH 7")
-	require.Contains(t, succeeds(t, restoreArgs(node, place, "--table", "t")...), "sequence public.ids exists and keeps its position")
-	require.Equal(t, "7", psql(t, node, "SELECT last_value FROM ids"))
+	const moved, kept = `sequence "ids" was behind the backup`, "sequence public.ids exists and keeps its position"
+	for _, c := range []struct{ options, note, next string }{
+		{"RESTART 7", moved, "5000000001"},
+		{"RESTART 6000000000", "", "6000000000"},
+		{"RESTART 7 INCREMENT 10", moved, "5000000007"},
+		{"RESTART 7 CYCLE", kept, "7"},
+		{"RESTART 7 NO CYCLE INCREMENT -1", kept, "7"},
+		{"RESTART 7 INCREMENT 1 START 1 MAXVALUE 100", kept, "7"},
+	} {
+		psql(t, node, "DROP TABLE t", "ALTER SEQUENCE ids "+c.options)
+		out := succeeds(t, restoreArgs(node, place, "--table", "t")...)
+		for _, note := range []string{moved, kept} {
+			require.Equal(t, note == c.note, strings.Contains(out, note), "%s: %s", c.options, out)
+		}
+		require.Equal(t, c.next, psql(t, node, "SELECT nextval('ids')"), c.options)
+	}
 }
 
 // TestEnumIsNoRegType checks that unrelated DDL does not make a backup read a table again.

@@ -50,7 +50,9 @@ type Part struct {
 	// Tables maps the IDs in the backup to the tables that the client has yet to load.
 	Tables    map[schema.TableID]schema.TableID
 	Sequences []SequenceState
-	Frozen    []FrozenRange
+	// Borrowed has the saved positions of existing sequences, which must get at least that far.
+	Borrowed []SequenceState
+	Frozen   []FrozenRange
 	// Created is Catalog.Created, and has the IDs in the backup.
 	Created map[schema.TableID]cluster.CreationTimes
 	// Final is the catalog after the last part. Rows and indexes may name objects of later parts.
@@ -138,7 +140,9 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Restore{Parts: p.divide(p.arrange(stored, survivors), c, final), LateIndexes: late, Notes: p.notes, Replaced: p.listReplaced(stored)}, nil
+	parts := p.divide(p.arrange(stored, survivors), c, final)
+	parts[0].Borrowed = p.borrowSequences(c.Sequences)
+	return &Restore{Parts: parts, LateIndexes: late, Notes: p.notes, Replaced: p.listReplaced(stored)}, nil
 }
 
 // listReplaced names the existing tables and objects that the restore drops or changes, in sorted order.
@@ -326,9 +330,6 @@ func (p *planner) matchNames() error {
 			return sqlerr.New(sqlerr.DuplicateObject, "the table needs %s, which exists with another definition", d)
 		case borrowed:
 			p.ids[d.id()], p.kept[d.id()] = old.id(), true
-			if d.is(schema.SequenceObject) {
-				p.notes = append(p.notes, fmt.Sprintf("%s exists and keeps its position, which may be behind the restored rows", old))
-			}
 		case how == shared || isSameEnum(d.object, old.object):
 			// A built-in object that nobody has changed has nothing that could be lost.
 			isPristine := isFixed(old.id()) && old.object.Version == 0

@@ -118,6 +118,26 @@ func (p *planner) canBorrow(d, old descriptor) bool {
 		!slices.ContainsFunc(d.object.Labels, func(label string) bool { return !slices.Contains(old.object.Labels, label) })
 }
 
+// borrowSequences returns the saved positions of the existing sequences that a single table uses. Those may have been
+// restarted, or be another cluster's, and would then repeat the values in the restored rows.
+func (p *planner) borrowSequences(saved []SequenceState) (borrowed []SequenceState) {
+	for _, state := range saved {
+		d, old := p.saved[state.ID], lookUp(p.Catalog, p.ids[state.ID])
+		if !p.kept[state.ID] || !d.is(schema.SequenceObject) || !old.is(schema.SequenceObject) {
+			continue
+		}
+		// Other tables need the sequence too, so it must not be used up.
+		s := old.object.Sequence
+		if s.Cycle || (s.Increment > 0) != (d.object.Sequence.Increment > 0) || s.Increment > 0 && state.Last >= s.Max || s.Increment < 0 && state.Last <= s.Min {
+			p.notes = append(p.notes, fmt.Sprintf("%s exists and keeps its position, which may be behind the restored rows", old))
+			continue
+		}
+		state.ID = old.id()
+		borrowed = append(borrowed, state)
+	}
+	return borrowed
+}
+
 // canFeedRollup reports whether a continuous aggregate that has read d may read old.
 func canFeedRollup(d, old descriptor) bool {
 	if d.table == nil {

@@ -145,3 +145,26 @@ func FuzzMessages(f *testing.F) {
 		}
 	})
 }
+
+func TestValuesBetween(t *testing.T) {
+	used := func(last int64) catalog.Counter { return catalog.Counter{Last: last, Used: true} }
+	next := func(value int64) catalog.Counter { return catalog.Counter{Last: value} }
+	for _, c := range []struct {
+		from, to        catalog.Counter
+		increment, want int64
+	}{
+		{used(7), used(50), 1, 43},
+		{next(7), used(50), 1, 44},
+		{used(7), next(50), 1, 42},
+		{next(7), used(7), 1, 1},
+		{next(7), next(7), 1, 0},
+		{used(7), used(7), 1, 0},
+		{used(51), used(50), 1, 0},
+		{used(7), used(50), 10, 4},
+		{used(-7), used(-50), -10, 4},
+		{used(-51), used(-50), -1, 0},
+		{next(math.MinInt64), used(math.MaxInt64), 1, math.MaxInt64},
+	} {
+		require.Equal(t, c.want, valuesBetween(c.from, c.to, c.increment), "%+v", c)
+	}
+}

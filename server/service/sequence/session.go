@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/wire"
@@ -297,4 +298,44 @@ func (s *Session) Restore(ctx context.Context, o *schema.Object, v int64, called
 		s.setCurrent(o.ID, v)
 	}
 	return err
+}
+
+// CatchUp moves a sequence that does not cycle forward to a position, unless it is there already. It takes the values
+// in between, because setval could move the sequence back over those that other sessions take meanwhile.
+func (s *Session) CatchUp(ctx context.Context, o *schema.Object, to catalog.Counter) (hasMoved bool, err error) {
+	delete(s.cached, o.ID)
+	for ; ; hasMoved = true {
+		a, err := s.service.call(ctx, request{op: opPosition, object: o})
+		if err != nil {
+			return hasMoved, err
+		}
+		count := valuesBetween(a.position, to, o.Sequence.Increment)
+		if count == 0 {
+			return hasMoved, nil
+		}
+		if _, err := s.service.call(ctx, request{op: opNext, object: o, count: count}); err != nil {
+			return hasMoved, err
+		}
+	}
+}
+
+// valuesBetween returns how many of a sequence's values after one position are used up at another, at most math.MaxInt64.
+func valuesBetween(from, to catalog.Counter, increment int64) int64 {
+	// The differences are unsigned, because they may not fit into an int64.
+	low, high, step := from.Last, to.Last, uint64(increment)
+	if increment < 0 {
+		low, high, step = high, low, -step
+	}
+	if low > high || low == high && !to.Used {
+		return 0
+	}
+	distance := uint64(high) - uint64(low)
+	if !to.Used {
+		distance--
+	}
+	count := int64(min(distance/step, math.MaxInt64-1))
+	if !from.Used {
+		count++
+	}
+	return count
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -115,6 +116,17 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		leave()
 		if err != nil {
 			return nil, err
+		}
+	}
+	for _, state := range part.Borrowed {
+		o := s.Tx.View().All().ObjectByID(state.ID)
+		if o == nil {
+			return nil, sqlerr.New(sqlerr.UndefinedTable, "a sequence of the table has been dropped during the restore")
+		}
+		if hasMoved, err := s.Sequences.CatchUp(ctx, o, catalog.Counter{Last: state.Last, Used: state.Called}); err != nil {
+			return nil, err
+		} else if hasMoved {
+			answer.Notes = append(answer.Notes, fmt.Sprintf("sequence %q was behind the backup, and was moved forward to %d", o.Name, state.Last))
 		}
 	}
 	for _, f := range part.Frozen {
