@@ -124,6 +124,24 @@ func TestFullTable(t *testing.T) {
 	c.expect("SELECT count(*), (SELECT count(*) FROM mem) FROM cpu", "2|1")
 }
 
+// TestFullTableDoublesNoPoints repeats a request that also appends to a table without a key.
+func TestFullTableDoublesNoPoints(t *testing.T) {
+	gotest.Slow(t)
+	for _, key := range []string{"PRIMARY KEY", "NOT NULL"} {
+		t.Run(key, func(t *testing.T) {
+			c := start(t)
+			c.exec("CREATE TABLE cpu (time timestamptz " + key + ", v float8) WITH (max_size = '1B'); CREATE TABLE log (time timestamptz, v float8)")
+			c.post(204, "/write", "cpu v=1")
+			c.exec("ANALYZE") // publishes the size
+			const points = "log v=1 1000\ncpu v=1 1000"
+			require.Contains(t, c.post(503, "/write", points), "max_size")
+			c.exec("ALTER TABLE cpu RESET (max_size)")
+			c.post(204, "/write", points)
+			c.expect("SELECT count(*), (SELECT count(*) FROM log) FROM cpu", "2|1")
+		})
+	}
+}
+
 // TestOldPoints sends points that neither the table nor a continuous aggregate would keep. Only those are rejected.
 func TestOldPoints(t *testing.T) {
 	gotest.Slow(t)

@@ -56,6 +56,29 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 			}
 		}
 	}
+	// The sender repeats its request for as long as a table is full, which would each time double the points
+	// that are appended. So those come last, and wait until the tables before them have room.
+	const keyed, limited, unlimited = 0, 1, 2
+	var rounds [unlimited + 1][]*plan
+	for _, p := range plans {
+		round := unlimited
+		if l.isAtomic || len(p.key) > 0 {
+			round = keyed
+		} else if p.target.MaxSize > 0 {
+			round = limited
+		}
+		rounds[round] = append(rounds[round], p)
+	}
+	for _, round := range rounds {
+		if err := l.writePlans(ctx, round); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writePlans is writeTables for plans that have been arranged.
+func (l *loader) writePlans(ctx context.Context, plans []*plan) error {
 	for len(plans) > 0 {
 		var now, later []*plan
 		for _, p := range plans {
