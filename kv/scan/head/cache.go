@@ -20,8 +20,8 @@ const (
 	// A head that no scan has read for keepFor is dropped. After yieldAfter it makes room for others, and
 	// a shard without a head loses its credit.
 	keepFor, yieldAfter = 15 * time.Minute, time.Minute
-	// Shards with fewer than minRows are better read several at a time, unless the table has a primary key.
-	// The scan would then seek its series in each.
+	// Shards with fewer than minRows are better read several at a time, unless the table has a primary key or the
+	// scan names its series. Seeking in the store for each then costs more than a lookup in a head.
 	minRows = 16
 	// A scan saves at least the cost of visitRows, and a load costs at least that of loadRows.
 	visitRows, loadRows = 128, 512
@@ -198,7 +198,7 @@ func (c *Cache) credit(q *Query, rows int64) *entry {
 			return nil
 		}
 		// Small shards leave half of the entries to the large ones, which gain far more from a head.
-		if rows < minRows && (q.Codec.RowID() && !c.opts.IsEager || len(c.shards) >= maxShards/2) {
+		if rows < minRows && (q.Codec.RowID() && !q.HasLeads && !c.opts.IsEager || len(c.shards) >= maxShards/2) {
 			return nil
 		}
 		e = &entry{key: q.Key}

@@ -76,9 +76,12 @@ func (f *fixture) countRecent(host int64) int {
 func TestCredit(t *testing.T) {
 	f := newFixture(t, readtest.New(t), Options{})
 	f.Insert(minRows - 1)
+	ranged := f.query
+	ranged.HasLeads = false
 	for range 100 {
-		require.False(t, f.read(), "the shard is too small")
+		require.False(t, f.cache.Read(&ranged, &f.view))
 	}
+	require.Empty(t, f.cache.shards, "the shard is too small for a scan of a range of series")
 	f.Insert(4000)
 	first := f.visitsUntilLoaded()
 	require.InDelta(t, 8, first, 1)
@@ -92,6 +95,14 @@ func TestCredit(t *testing.T) {
 	}
 	f.Tail.Break()
 	require.InDelta(t, first, f.visitsUntilLoaded(), 1)
+}
+
+// Scans for some series give even a tiny shard a head.
+func TestTinyShardGetsHead(t *testing.T) {
+	f := newFixture(t, readtest.New(t), Options{})
+	f.query.HasLeads = true
+	f.Insert(2)
+	require.Less(t, f.visitsUntilLoaded(), 8)
 }
 
 // Scans of very many small shards leave an entry for a large shard.
