@@ -95,15 +95,75 @@ func TestPointWithoutTag(t *testing.T) {
 	c := start(t)
 	for name, columns := range map[string]string{
 		"texts": "core text", "defaults": "core text DEFAULT 'all'", "indexed": "core int", "hashed": "core float8, series_id bigint",
+		"integers": "core int", "booleans": "core bool", "floats": "core float8", "documents": "core json",
 	} {
 		c.exec("CREATE TABLE " + name + " (time timestamptz, host text, v float8, n int, " + columns + ", PRIMARY KEY (host, time))")
 		if name == "indexed" {
 			c.exec("CREATE INDEX ON indexed (core)")
 		}
-		c.post(204, "/write?precision=s", name+",host=a,core=1 v=1,n=1i 1\n"+name+",host=b v=1,n=1i 1")
-		c.post(204, "/write?precision=s", name+",host=a,core=1 v=2 1")
+		tagged := name + ",host=a,core=1"
+		if name == "booleans" {
+			tagged = name + ",host=a,core=true"
+		}
+		c.post(204, "/write?precision=s", tagged+" v=1,n=1i 1\n"+name+",host=b v=1,n=1i 1")
+		c.post(204, "/write?precision=s", tagged+" v=2 1")
 		require.Contains(t, c.post(400, "/write?precision=s", name+",host=a v=3 1\n"+name+",host=b v=3 1"), "stored=1 dropped=1")
 		c.expect("SELECT host, v, n FROM "+name+" ORDER BY 1", "a|2|1", "b|3|1")
+	}
+}
+
+// TestMarkOfTag checks that a tag's column keeps its comment, and that the tag is rejected if the role cannot mark it.
+func TestMarkOfTag(t *testing.T) {
+	gotest.Slow(t)
+	c := start(t)
+	c.exec(`CREATE TABLE m (time timestamptz, sensor int, rack int, PRIMARY KEY (sensor, time)); COMMENT ON COLUMN m.rack IS 'it''s a\b';
+		CREATE ROLE agent LOGIN; GRANT SELECT, INSERT, UPDATE ON m TO agent`)
+	answer := c.post(400, "/write?u=agent", "m,rack=1 sensor=1i 1\nm sensor=2i 1")
+	require.Contains(t, answer, "[tag] in its column's comment")
+	require.Contains(t, answer, "stored=1 dropped=1")
+	c.post(204, "/write", "m,rack=1 sensor=1i 1")
+	c.expect("SELECT col_description('m'::regclass, 3)", `it's a\b [tag]`)
+	c.post(204, "/write?u=agent", "m,rack=1 sensor=1i 1\nm,rack=3 sensor=3i 1\nm sensor=2i 1")
+	for _, line := range []string{"m sensor=1i 1", "m sensor=1i,rack=2i 1"} {
+		require.Contains(t, c.post(400, "/write?u=agent", line), "other tags")
+	}
+	c.expect("SELECT sensor, rack FROM m ORDER BY 1", "1|1", "2|", "3|3")
+}
+
+// TestTagsWithOneValue sends two tags that their column takes for equal, in both orders and together, in the key and
+// outside it. One point is stored, and the other is rejected.
+func TestTagsWithOneValue(t *testing.T) {
+	gotest.Slow(t)
+	c := start(t)
+	c.exec("CREATE EXTENSION citext; CREATE DOMAIN whole AS numeric(3,0)")
+	for _, test := range [][3]string{
+		{"numeric(3,0)", "1", "1.4"},
+		{"whole", "1", "1.2"},
+		{"numeric", "1.0", "1.00"},
+		{"varchar(2)", "ab", `ab\ `},
+		{"char(3)", "ab", `ab\ `},
+		{"citext", "a", "A"},
+		{"int", "7", "07"},
+		{"bool", "true", "t"},
+		{"real", "0.1", "0.10000000001"},
+		{"date", "2026-01-01", "2026-01-01T10:00:00"},
+	} {
+		for _, key := range []string{"tag, time", "time"} {
+			c.exec(fmt.Sprintf("DROP TABLE IF EXISTS m; CREATE TABLE m (time timestamptz, tag %s, v float8, PRIMARY KEY (%s))", test[0], key))
+			line := func(i, second int) string { return fmt.Sprintf("m,tag=%s v=%d %d\n", test[i], i, second) }
+			var stored []string
+			for _, at := range [][2]int{{1, 1}, {2, 1}, {2, 2}, {1, 2}} {
+				status, answer, err := c.send("POST", "/write?precision=s", line(at[0], at[1]))
+				require.NoError(t, err)
+				require.Contains(t, []int{204, 400}, status, answer)
+				if status == 204 {
+					stored = append(stored, fmt.Sprintf("%d|%d", at[1], at[0]))
+				}
+			}
+			require.Len(t, stored, 2, "%v (%s)", test, key)
+			c.expect("SELECT extract(epoch FROM time)::int, v FROM m ORDER BY 1", stored...)
+			require.Contains(t, c.post(400, "/write?precision=s", line(1, 3)+line(2, 3)), "stored=1 dropped=1", test)
+		}
 	}
 }
 

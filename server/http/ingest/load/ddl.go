@@ -75,7 +75,7 @@ func (l *loader) listRefused(p *plan) {
 	}
 }
 
-// needDDL matches plans with the current catalog, and returns those that need a table or a column.
+// needDDL matches plans with the current catalog, and returns those that need a table, a column or a tagMark.
 func (l *loader) needDDL(plans []*plan) (pending []*plan) {
 	view := l.view()
 	room := MaxTables - len(view.Tables())
@@ -88,7 +88,7 @@ func (l *loader) needDDL(plans []*plan) (pending []*plan) {
 				p.ddlFailure = errTooManyTables
 			}
 		}
-		if p.match(l.batch, target); p.missing > 0 {
+		if p.match(l.batch, target); p.missing > 0 || len(p.unmarked) > 0 {
 			pending = append(pending, p)
 		}
 	}
@@ -120,7 +120,7 @@ func (l *loader) runDDL(ctx context.Context, plans []*plan, attempt int) error {
 	return l.runDDL(ctx, plans[len(plans)/2:], attempt)
 }
 
-// ddl returns the statement that creates a plan's table or its missing columns.
+// ddl returns the statements that create a plan's table, or its missing columns and marks.
 func (l *loader) ddl(p *plan) string {
 	var columns []string
 	for _, fields := range []bool{false, true} {
@@ -131,8 +131,15 @@ func (l *loader) ddl(p *plan) string {
 		}
 	}
 	if p.target != nil {
-		const add = "ADD COLUMN IF NOT EXISTS "
-		return "ALTER TABLE " + l.qualified(p.Name) + " " + add + strings.Join(columns, ", "+add)
+		var statements []string
+		if len(columns) > 0 {
+			const add = "ADD COLUMN IF NOT EXISTS "
+			statements = append(statements, "ALTER TABLE "+l.qualified(p.Name)+" "+add+strings.Join(columns, ", "+add))
+		}
+		for _, c := range p.unmarked {
+			statements = append(statements, l.markTag(p, c))
+		}
+		return strings.Join(statements, "; ")
 	}
 	// A metric has few series compared with a measurement, and there are thousands of metrics. Wider
 	// slices keep the number of shards down.

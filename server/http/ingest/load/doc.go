@@ -19,7 +19,7 @@
 // a batch is therefore idempotent, and no state outside the table is needed: a sender may repeat a
 // request after any failure and through any node. For the same reason, a request need not be atomic,
 // unless its sender asks for that (WriteAll). A user's table may have another key with the time, or none,
-// in which case its points are appended.
+// in which case its points are appended. tags.go keeps the series of such a key apart.
 //
 // # Failures
 //

@@ -9,9 +9,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/point"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file handles the primary keys and defaults of tables that users have created.
@@ -35,50 +33,7 @@ func (p *plan) isBuiltin(ordinal int) bool {
 	return ordinal == p.time || name == point.SeriesColumn || name == point.NanosColumn
 }
 
-// looseTags returns the names of the columns that tell series apart, although the key does not have them.
-func (p *plan) looseTags() (names []string) {
-	switch t := p.target; {
-	case p.key == nil || p.keyHas(point.SeriesColumn):
-		return nil
-	case t.Column(point.SeriesColumn) >= 0:
-		return []string{point.SeriesColumn}
-	}
-	for i := range p.target.Columns {
-		c := &p.target.Columns[i]
-		if slices.Contains(p.key, i) || p.isBuiltin(i) {
-			continue
-		}
-		// The stored row may have a tag that no point of this request has.
-		at := slices.Index(p.Columns, c.Name)
-		isUsed := at >= 0 && p.columns[at].used
-		isWritten := isUsed && slices.Contains(p.written, int32(at))
-		if isUsed && !p.columns[at].isField && (isWritten || !hasChangingDefault(c)) || !isUsed && mayBeTag(p.target, i) {
-			names = append(names, c.Name)
-		}
-	}
-	return names
-}
-
-// mayBeTag reports whether a column of a user's table may hold a tag. Nothing records that, so any column that takes
-// strings counts, and one of integers that identifies something.
-func mayBeTag(t *schema.Table, i int) bool {
-	c := &t.Columns[i]
-	switch typ := c.Type.Base(); {
-	case c.Generated || hasChangingDefault(c):
-		return false
-	case typ.ID == types.Int2 || typ.ID == types.Int4 || typ.ID == types.Int8:
-		return slices.Contains(t.OrderBy, i) || slices.Contains(t.PartitionBy, i) ||
-			slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return slices.Contains(x.Columns(), i) }) ||
-			slices.ContainsFunc(t.ForeignKeys, func(k schema.ForeignKey) bool { return slices.Contains(k.Columns, c.ID) })
-	default:
-		return typ.IsString() || typ.ID == types.UUID || typ.ID == types.Inet || typ.ID == types.Enum
-	}
-}
-
 func (p *plan) keyHas(name string) bool { return slices.Contains(p.key, p.target.Column(name)) }
-
-// errOtherSeries rejects a point that would overwrite one of another series.
-var errOtherSeries = sqlerr.New(sqlerr.CheckViolation, "a point with other tags has the same key and time; add those tags to the table's key")
 
 // changingKeyColumns returns the key columns whose default may differ each time, such as a serial.
 func (p *plan) changingKeyColumns() (names []string) {

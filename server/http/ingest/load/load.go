@@ -276,4 +276,9 @@ func backOff(ctx context.Context, attempt int) error {
 // quote returns a name as a quoted SQL identifier. Names have no zero bytes.
 func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
+// literal returns a text as an SQL string, whatever standard_conforming_strings is.
+func literal(text string) string {
+	return "E'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(text) + "'"
+}
+
 func (l *loader) qualified(table string) string { return quote(l.namespace) + "." + quote(table) }

@@ -32,5 +32,5 @@ func (l *loader) findTable(view *catalog.View, p *plan) *schema.Table {
 
 // recordOrigin returns the statement that follows the creation of a plan's table.
 func (l *loader) recordOrigin(p *plan) string {
-	return "COMMENT ON TABLE " + l.qualified(p.Name) + " IS E'" + strings.NewReplacer(`\`, `\\`, "'", "''").Replace(originPrefix+l.origin) + "'"
+	return "COMMENT ON TABLE " + l.qualified(p.Name) + " IS " + literal(originPrefix+l.origin)
 }

@@ -21,8 +21,8 @@ type column struct {
 	typ types.ID
 	// exists says that the table has the column, and used that an accepted point has a value for it.
 	exists, used bool
-	// isField says that an accepted point has the column as a field, not as a tag.
-	isField bool
+	// isField says that an accepted point has the column as a field, and isTag that one has it as a tag.
+	isField, isTag bool
 	// needsInteger says that a float would round the value of an accepted point.
 	needsInteger bool
 	// parsedAs, unless "", names the type to which the database converts the column's values, which are strings.
@@ -46,6 +46,8 @@ type plan struct {
 	columns []column
 	// missing counts the columns that the accepted points need and the table lacks.
 	missing int
+	// unmarked has the columns of their tags that need a tagMark.
+	unmarked []column
 	// accepted has the indexes of the points that fit the table.
 	accepted []int32
 	// refusal is why the first of the other points does not fit.
@@ -69,7 +71,7 @@ type plan struct {
 // and those that do not. A point that is refused adds no column.
 func (p *plan) match(b *point.Batch, target *schema.Table) {
 	p.target, p.missing, p.accepted, p.refusal = target, 0, slices.Grow(p.accepted[:0], len(p.Points)), nil
-	if p.refusals = nil; b.ListsLines {
+	if p.refusals, p.unmarked = nil, nil; b.ListsLines {
 		p.refusals = map[int]error{}
 	}
 	existing := map[string]column{}
@@ -110,6 +112,9 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 		}
 		fields := b.Values(pt.Fields)
 		err := p.checkPoint(tags, fields, room)
+		if err == nil && len(tags) > 0 && target != nil && p.comparesTags() {
+			err = p.checkTags(b, tags)
+		}
 		if err == nil && p.checkTime != nil && target != nil && p.time == target.Time {
 			micros, _ := splitTime(pt.Time)
 			err = p.checkTime(micros - vector.EpochUnixMicro)
@@ -130,10 +135,16 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 		p.accepted = append(p.accepted, int32(i))
 		for _, v := range tags {
 			p.use(v)
+			p.columns[v.Column].isTag = true
 		}
 		for _, v := range fields {
 			p.use(v)
 			p.columns[v.Column].isField = true
+		}
+	}
+	for _, c := range p.columns {
+		if c.isTag && c.exists && p.needsMark(c.ordinal) {
+			p.unmarked = append(p.unmarked, c)
 		}
 	}
 }

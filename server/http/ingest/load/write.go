@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/nested"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -300,6 +301,7 @@ func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement
 		return err
 	}
 	w.passed = make([]int, len(ranges))
+	before := w.view()
 	for i, r := range ranges {
 		inserted, err := w.session.Rows(ctx, statement(r.plan), w.columnArrays(r)...)
 		if err != nil {
@@ -318,6 +320,14 @@ func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement
 	// The tables are locked now. A column that has become an integer would have rounded its values.
 	if slices.ContainsFunc(ranges, func(r rowRange) bool { return !w.isCurrent(r.plan) }) {
 		return cmp.Or(w.session.Exec(ctx, "ROLLBACK"), errTableChanged)
+	}
+	// Another request may have stored rows with a new tag, which the statements have not compared.
+	now := w.view()
+	hasNewTag := func(r rowRange) bool {
+		return !slices.Equal(w.seriesColumnsIn(before, r.plan), w.seriesColumnsIn(now, r.plan))
+	}
+	if now.TablesRev() != before.TablesRev() && slices.ContainsFunc(ranges, hasNewTag) {
+		return cmp.Or[error](w.session.Exec(ctx, "ROLLBACK"), sqlerr.New(sqlerr.SerializationFailure, "a tag was added concurrently"))
 	}
 	return w.session.Exec(ctx, "COMMIT")
 }
@@ -369,8 +379,11 @@ func (w *writer) upsertStatement(p *plan) string {
 			keep = w.insertStatement(p) + " ON CONFLICT DO NOTHING"
 		}
 	}
-	for _, name := range p.looseTags() {
-		sameTags = append(sameTags, fmt.Sprintf("stored.%[1]s IS NOT DISTINCT FROM excluded.%[1]s", quote(name)))
+	for _, name := range w.seriesColumnsIn(w.view(), p) {
+		sameTags = append(sameTags, fmt.Sprintf("stored.%[1]s::text IS NOT DISTINCT FROM excluded.%[1]s::text", quote(name)))
+	}
+	if len(updates) == 0 && len(sameTags) > 0 { // only an update compares the tags
+		updates = append(updates, fmt.Sprintf("%[1]s = stored.%[1]s", quote(p.target.Columns[p.time].Name)))
 	}
 	counted := func(statement string) string {
 		return "WITH inserted AS (" + statement + " RETURNING 1) SELECT pg_catalog.count(*) FROM inserted"
@@ -385,6 +398,11 @@ func (w *writer) upsertStatement(p *plan) string {
 		return counted(update + " WHERE " + strings.Join(sameTags, " AND "))
 	}
 	return update
+}
+
+// seriesColumnsIn returns the seriesColumns of a plan's table in some state of the catalog.
+func (w *writer) seriesColumnsIn(view *catalog.View, p *plan) []string {
+	return p.seriesColumns(cmp.Or(view.Table(w.namespace, p.Name), p.target))
 }
 
 func (w *writer) mayUpdate(p *plan) bool {
