@@ -169,6 +169,30 @@ func TestDumpRollups(t *testing.T) {
 	require.Equal(t, want, ask(second, rows))
 }
 
+// TestTablesNamedLikeFrozenRows uses and dumps tables that have the names under which pg_dump would read frozen rows.
+func TestTablesNamedLikeFrozenRows(t *testing.T) {
+	gotest.Slow(t)
+	first, second := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN()
+	restore(t, first, downsampled+`SELECT drop_chunks('raw', older_than => '2026-01-04Z'::timestamptz);
+		CREATE TABLE fasti_frozen_rows_daily (n int);
+		CREATE TABLE "fasti_frozen_rows_hour's" (n int);
+		CREATE TABLE fasti_frozen_rows_mine (n int);
+		CREATE VIEW total AS SELECT sum(n) FROM fasti_frozen_rows_mine;
+		INSERT INTO fasti_frozen_rows_daily VALUES (1);
+		COPY fasti_frozen_rows_mine FROM STDIN;
+2
+\.
+`)
+	restore(t, second, dump(t, first))
+	for _, dsn := range []string{first, second} {
+		require.Equal(t, "1|2|433\n2\n1\n", printed(t, `SELECT n, (TABLE total), (SELECT sum(count) FROM "hour's") FROM fasti_frozen_rows_daily;
+			COPY fasti_frozen_rows_mine TO STDOUT;
+			BEGIN; LOCK public.fasti_frozen_rows_daily;
+			SELECT count(*) FROM pg_locks WHERE relation = 'fasti_frozen_rows_daily'::regclass AND mode = 'AccessExclusiveLock'`,
+			"psql", "-XAtq", "-v", "ON_ERROR_STOP=1", dsn))
+	}
+}
+
 func dump(t *testing.T, dsn string) string { return printed(t, "", "pg_dump", dsn) }
 
 func restore(t *testing.T, dsn, script string) {

@@ -226,7 +226,7 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 func (r *Reader) classRows(e *emitter) error {
 	for _, t := range r.ownRelations() {
 		id, def := tableOID(t), r.Table(t.Namespace, t.Name)
-		if def == nil { // a table of frozen rows under the name of its view
+		if def == nil { // a table of frozen rows beside its view
 			def = r.Table(pgCatalog, FrozenRows)
 		}
 		r.addClass(e, classRow{

@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -40,15 +41,30 @@ const (
 	DumpReads
 )
 
-// FrozenRowsOf returns the name of the table from which pg_dump reads the frozen rows of one view. Views with long
-// names may share it, and their rows are then restored twice, to the same effect.
-func FrozenRowsOf(view string) string {
+// FrozenRowsOf returns the name of the table from which pg_dump reads the frozen rows of the view o. No relation
+// of a user has it. Views may share it, and their rows are then restored twice, to the same effect.
+func FrozenRowsOf(view *catalog.View, o *schema.Object) string {
 	const maxNameBytes = 63
-	name := FrozenRows + "_" + view
-	return strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "")
+	for n, name := 1, FrozenRows+"_"+o.Name; ; n++ {
+		if name = strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], ""); view.Relation(o.Namespace, name) == 0 {
+			return name
+		}
+		name = fmt.Sprintf("%s_%d_%s", FrozenRows, n, o.Name)
+	}
 }
 
-// IsFrozenRows reports whether a name is FrozenRows, or a result of FrozenRowsOf.
+// Find is Table, but shows pg_dump the results of FrozenRowsOf too, which it locks and may query. For others, those names are free.
+func (t *Tables) Find(view *catalog.View, namespace, table string, isDump bool) *schema.Table {
+	isItsView := func(o *schema.Object) bool {
+		return o.Rollup() != nil && o.Namespace == namespace && FrozenRowsOf(view, o) == table
+	}
+	if isDump && IsFrozenRows(table) && slices.ContainsFunc(view.Objects(schema.ViewObject), isItsView) {
+		return t.Table(pgCatalog, FrozenRows)
+	}
+	return t.Table(namespace, table)
+}
+
+// IsFrozenRows reports whether a name is FrozenRows, or may be a result of FrozenRowsOf.
 func IsFrozenRows(name string) bool {
 	return name == FrozenRows || strings.HasPrefix(name, FrozenRows+"_")
 }
@@ -83,7 +99,7 @@ func (r *Reader) frozenTables() (tables []*schema.Table) {
 		case r.dump == DumpSearches:
 			tables = append(tables, named(o.Name), named(FrozenRows))
 		case r.dump == DumpReads:
-			tables = append(tables, named(FrozenRowsOf(o.Name)))
+			tables = append(tables, named(FrozenRowsOf(r.view, o)))
 		default:
 			return []*schema.Table{def}
 		}

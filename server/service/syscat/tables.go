@@ -162,9 +162,6 @@ var typesByUdt = sync.OnceValue(func() map[string][]types.Type {
 // Table returns the descriptor of a system table, nil if there is none of this
 // name.
 func (t *Tables) Table(namespace, table string) *schema.Table {
-	if IsFrozenRows(table) { // pg_dump finds it in other schemas too
-		namespace, table = pgCatalog, FrozenRows
-	}
 	if !system(namespace) && namespace != timescaleCatalog {
 		return nil
 	}

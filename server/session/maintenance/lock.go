@@ -111,7 +111,7 @@ func lockable(r Session, name ast.Name, m tablelock.Mode) (storages []schema.Tab
 		return nil
 	}
 	err = find(r, name, func(ns, last string) bool {
-		if r.Engine.System.Table(ns, last) != nil {
+		if _, isVirtual := r.TableNamed(ns, last); isVirtual {
 			return true
 		}
 		id := a.View.Relation(ns, last)

@@ -193,7 +193,7 @@ func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Chang
 		return made, nil
 	}
 	after := before
-	after.View, after.Catalog = r.Tx.View(), tables{r.Engine, r.Tx.View(), r.Plans.indexesAt()}
+	after.View, after.Catalog = r.Tx.View(), tables{engine: r.Engine, view: r.Tx.View(), at: r.Plans.indexesAt()}
 	return made, planner.CheckStoredCalls(before, after)
 }
 

@@ -279,7 +279,7 @@ func (ps *Plans) Options(view *catalog.View, given []types.Type, values *value.S
 	r := ps.runner
 	nodes := r.Engine.Cluster.View()
 	return planner.Options{
-		Catalog: tables{r.Engine, view, ps.indexesAt()}, SearchPath: r.Identity.SearchPath(), Database: r.database,
+		Catalog: tables{r.Engine, view, ps.indexesAt(), r.Vars.Values().IsDump}, SearchPath: r.Identity.SearchPath(), Database: r.database,
 		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.Tx.statisticsOf, View: view,
 		User: r.Identity.UserName(), SessionUser: r.Vars.Values().SessionUser, Accounts: accounts{r},
 		Temporary:     r.Temporary.Options(),
@@ -306,12 +306,12 @@ type tables struct {
 	engine *Engine
 	view   *catalog.View
 	at     schema.Timestamp // indexes that are newer are not ready; 0: all are
+	isDump bool
 }
 
 // Table resolves a name; virtual tables are the server's own.
 func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool) {
-	// One system table appears in every schema, unless a user has taken its name there.
-	if table := t.engine.System.Table(namespace, name); table != nil && (table.Namespace == namespace || t.view.Relation(namespace, name) == 0) {
+	if table := t.engine.System.Find(t.view, namespace, name, t.isDump); table != nil {
 		return table, true
 	}
 	if namespace == schema.RollupNamespace {
@@ -333,7 +333,7 @@ func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool
 
 // TableNamed returns the table that a statement can name so, or nil. A virtual table is one of the system's.
 func (r *Runner) TableNamed(namespace, name string) (t *schema.Table, virtual bool) {
-	return tables{engine: r.Engine, view: r.Tx.View()}.Table(namespace, name)
+	return tables{engine: r.Engine, view: r.Tx.View(), isDump: r.Vars.Values().IsDump}.Table(namespace, name)
 }
 
 // IsPlanned reports whether a statement goes to the planner.

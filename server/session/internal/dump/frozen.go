@@ -58,7 +58,7 @@ func (s *Session) dumpFrozenRows(ctx context.Context, namespace, table string, o
 	}
 	ranges = slices.DeleteFunc(ranges, func(f rollup.FrozenRange) bool {
 		o := s.Tx.View().ObjectByID(f.Rollup)
-		return o != nil && (namespace != "pg_catalog" && o.Namespace != namespace || table != syscat.FrozenRows && table != syscat.FrozenRowsOf(o.Name))
+		return o != nil && (namespace != "pg_catalog" && o.Namespace != namespace || table != syscat.FrozenRows && table != syscat.FrozenRowsOf(s.Tx.View(), o))
 	})
 	a, err := s.Identity.Authority()
 	if err != nil {
