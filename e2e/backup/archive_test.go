@@ -141,6 +141,17 @@ func TestArchiveAfterColumnChanges(t *testing.T) {
 		"SELECT string_agg(column_name || ' ' || data_type, ',' ORDER BY ordinal_position) FROM information_schema.columns WHERE table_name = 'back'"))
 }
 
+// TestArchiveOfReusedName restores a dropped column apart from a later one with its name.
+func TestArchiveOfReusedName(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	dsn, place := startNode(t), t.TempDir()
+	psql(t, dsn, createCPU, "ALTER TABLE cpu ADD x int DEFAULT 1", archiveTo("cpu", place))
+	psql(t, dsn, dropBefore(3), "ALTER TABLE cpu DROP x", "ALTER TABLE cpu ADD x int DEFAULT 2", dropBefore(11))
+	succeeds(t, restoreArgs(dsn, place, "--table", "cpu", "--as", "back")...)
+	require.Equal(t, "192|2|48|1", psql(t, dsn, "SELECT count(x), min(x), count(x_1), max(x_1) FROM back"))
+}
+
 // TestArchiveThatFails takes the place away. No slice goes, the node says why, and all is archived afterwards.
 func TestArchiveThatFails(t *testing.T) {
 	gotest.Slow(t)

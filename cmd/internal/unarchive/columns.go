@@ -23,8 +23,7 @@ func mergeColumns(sources []*source) (merged []column) {
 		id     int
 	}
 	known := map[identity]int{}
-	named := func(name string) int { return slices.IndexFunc(merged, func(c column) bool { return c.name == name }) }
-	for _, s := range sources {
+	for n, s := range sources {
 		s.targets = slices.Repeat([]int{-1}, len(s.columns))
 		for i, c := range s.columns {
 			if target, ok := known[identity{s.Origin, c.id}]; ok && !slices.Contains(s.targets, target) {
@@ -32,22 +31,37 @@ func mergeColumns(sources []*source) (merged []column) {
 			}
 		}
 		for i, c := range s.columns {
-			// A column that was dropped later, or is one of a predecessor, is matched by its name.
-			for n, base := 1, c.name; s.targets[i] < 0; n++ {
-				switch target := named(c.name); {
-				case target < 0:
-					s.targets[i], merged = len(merged), append(merged, c)
-				case !slices.Contains(s.targets, target):
+			// A predecessor has other IDs, so its last columns are matched by name with the first of its successor.
+			if s.targets[i] < 0 && n > 0 && sources[n-1].Origin != s.Origin {
+				if target := sources[n-1].targetOf(c.name); !slices.Contains(s.targets, target) {
 					s.targets[i] = target
-				default:
-					c.name = fmt.Sprintf("%s_%d", strings.ToValidUTF8(base[:min(len(base), 56)], ""), n)
 				}
+			}
+			if s.targets[i] < 0 { // the column is new here, or was dropped later
+				s.targets[i], merged = len(merged), append(merged, column{freeName(merged, c.name), c.sqlType, c.id})
 			}
 			target := &merged[s.targets[i]]
 			known[identity{s.Origin, c.id}], target.sqlType = s.targets[i], commonType(target.sqlType, c.sqlType)
 		}
 	}
 	return merged
+}
+
+// targetOf returns the target of the column with a name, or -1.
+func (s *source) targetOf(name string) int {
+	if i := slices.IndexFunc(s.columns, func(c column) bool { return c.name == name }); i >= 0 {
+		return s.targets[i]
+	}
+	return -1
+}
+
+// freeName returns base, with a number if one of the columns has that name.
+func freeName(columns []column, base string) string {
+	name := base
+	for n := 1; slices.ContainsFunc(columns, func(c column) bool { return c.name == name }); n++ {
+		name = fmt.Sprintf("%s_%d", strings.ToValidUTF8(base[:min(len(base), 56)], ""), n)
+	}
+	return name
 }
 
 var typeModifier = regexp.MustCompile(`\(.*\)`)
