@@ -167,39 +167,56 @@ func TestTagsWithOneValue(t *testing.T) {
 	}
 }
 
-// TestFullTable sends points to a table beyond its quota. The sender is told to keep them, and its other points are stored meanwhile.
+// TestFullTable repeats a request with a point for a table beyond its quota. The sender is told to keep its points,
+// and none is doubled, although it lacks a timestamp or its table lacks a key.
 func TestFullTable(t *testing.T) {
 	gotest.Slow(t)
-	c := start(t)
-	c.post(204, "/write", "cpu v=1")
-	c.exec("ALTER TABLE cpu SET (max_size = '1B')")
-	c.exec("ANALYZE") // publishes the size
-	const points = "cpu v=1 1\nmem v=1 1"
-	require.Contains(t, c.post(503, "/api/v3/write_lp?accept_partial=false", points), "max_size")
-	c.expect("SELECT count(*) FROM mem", "0")
-	require.Contains(t, c.post(503, "/write", points), "max_size")
-	c.expect("SELECT count(*) FROM mem", "1")
-	c.exec("ALTER TABLE cpu RESET (max_size)")
-	c.post(204, "/write", points)
-	c.expect("SELECT count(*), (SELECT count(*) FROM mem) FROM cpu", "2|1")
-}
-
-// TestFullTableDoublesNoPoints repeats a request that also appends to a table without a key.
-func TestFullTableDoublesNoPoints(t *testing.T) {
-	gotest.Slow(t)
-	for _, key := range []string{"PRIMARY KEY", "NOT NULL"} {
-		t.Run(key, func(t *testing.T) {
-			c := start(t)
-			c.exec("CREATE TABLE cpu (time timestamptz " + key + ", v float8) WITH (max_size = '1B'); CREATE TABLE log (time timestamptz, v float8)")
-			c.post(204, "/write", "cpu v=1")
+	server := start(t)
+	for name, definition := range map[string]string{
+		"keyed":       "keyed (time timestamptz PRIMARY KEY, v float8)",
+		"keyless":     "keyless (time timestamptz, v float8)",
+		"partitioned": "partitioned (time timestamptz, v float8) PARTITION BY LIST (v); CREATE TABLE part PARTITION OF partitioned DEFAULT",
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, full := client{t, server.http, server.sql}, name
+			if name == "partitioned" {
+				full = "part"
+			}
+			c.exec("DROP TABLE IF EXISTS cpu, log; CREATE TABLE log (time timestamptz, v float8) WITH (max_size = '1GB'); CREATE TABLE " + definition)
+			c.post(204, "/write", name+" v=1")
+			c.exec("ALTER TABLE " + full + " SET (max_size = '1B')")
 			c.exec("ANALYZE") // publishes the size
-			const points = "log v=1 1000\ncpu v=1 1000"
-			require.Contains(t, c.post(503, "/write", points), "max_size")
-			c.exec("ALTER TABLE cpu RESET (max_size)")
+			points := "cpu v=1\nlog v=1 1000\n" + name + " v=1 1000"
+			for _, path := range []string{"/write", "/api/v3/write_lp?accept_partial=false"} {
+				require.Contains(t, c.post(503, path, points), "max_size")
+			}
+			c.exec("ALTER TABLE " + full + " RESET (max_size)")
 			c.post(204, "/write", points)
-			c.expect("SELECT count(*), (SELECT count(*) FROM log) FROM cpu", "2|1")
+			c.expect("SELECT count(*), (SELECT count(*) FROM cpu), (SELECT count(*) FROM log) FROM "+name, "2|1|1")
 		})
 	}
+}
+
+// TestTableFillsDuringRequest sends requests of several transactions that meet a quota only after they have begun.
+func TestTableFillsDuringRequest(t *testing.T) {
+	gotest.Slow(t)
+	c := start(t)
+	c.exec(`CREATE TABLE log (time timestamptz, v float8); CREATE TABLE small (time timestamptz, v float8) WITH (max_size = '1kB');
+		CREATE TABLE parted (time timestamptz, v float8) PARTITION BY LIST (v);
+		CREATE TABLE one PARTITION OF parted FOR VALUES IN (1); CREATE TABLE two PARTITION OF parted FOR VALUES IN (2)`)
+	many := func(table string) string {
+		var lines strings.Builder
+		for i := range 60000 {
+			fmt.Fprintf(&lines, "%s v=1 %d000\n", table, i+1)
+		}
+		return lines.String()
+	}
+	c.post(204, "/write", many("small")+"parted v=1 1000")
+	c.exec("ALTER TABLE one SET (max_size = '1B')")
+	c.exec("ANALYZE") // publishes the sizes
+	require.Contains(t, c.post(503, "/write", many("log")+"small v=1 1000"), "max_size")
+	require.Contains(t, c.post(400, "/write", many("log")+"parted v=1 1000\nparted v=2 2000"), "stored=60001 dropped=1")
+	c.expect("SELECT count(*), (SELECT count(*) FROM log), (SELECT count(*) FROM parted) FROM small", "60000|60000|2")
 }
 
 // TestOldPoints sends points that neither the table nor a continuous aggregate would keep. Only those are rejected.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -60,6 +61,17 @@ func (d *Direct) CheckTimes(ctx context.Context, t *schema.Table) (func(int64) e
 		return nil
 	}, nil
 }
+
+// CheckQuota returns the error of an insert into t if t has reached its max_size.
+func (d *Direct) CheckQuota(t *schema.Table) error {
+	if _, size, _ := d.s.runner.Engine.Cluster.View().TableRows(t.Storage()); t.MaxSize > 0 && size >= t.MaxSize {
+		return d.s.runner.Translate(&txn.QuotaError{Table: t})
+	}
+	return nil
+}
+
+// ExceedQuotas lets later statements exceed the max_size of the tables for which isExempt holds.
+func (d *Direct) ExceedQuotas(isExempt func(*schema.Table) bool) { d.s.runner.IsExempt = isExempt }
 
 // SetWorkers sets how many goroutines each later statement may use on a node. 0 restores the default.
 func (d *Direct) SetWorkers(n int) { d.s.runner.SetWorkers(n) }

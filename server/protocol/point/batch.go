@@ -113,6 +113,8 @@ type Batch struct {
 	Tables []*Table
 	// Nanoseconds says that the protocol can express times finer than a microsecond.
 	Nanoseconds bool
+	// HasServerTimes says that some points have no timestamp, and so get another time when they are sent again.
+	HasServerTimes bool
 	// Rejected counts the points that are not stored. Reasons describes the first few rejections.
 	Rejected int
 	Reasons  []string

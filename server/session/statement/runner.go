@@ -54,6 +54,8 @@ type Runner struct {
 	Backend *monitor.Backend
 	// Prepared has the statements that the client has prepared.
 	Prepared PreparedStatements
+	// IsExempt, unless nil, reports whether the session may exceed the quota of a table.
+	IsExempt func(*schema.Table) bool
 
 	host       Host
 	database   string

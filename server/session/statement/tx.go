@@ -235,7 +235,7 @@ func (tx *Transaction) Txn() *txn.Txn {
 		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout, DeadlockTimeout: r.Vars.Values().DeadlockTimeout,
 		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys, Reliance: r.Confirmation.deferral.reliance,
 	}
-	if tx.txn.Bypass, tx.txn.IsExempt = r.bypass(), nil; r.Vars.Values().IsRestore {
+	if tx.txn.Bypass, tx.txn.IsExempt = r.bypass(), r.IsExempt; r.Vars.Values().IsRestore {
 		tx.txn.IsExempt = r.mayExceedQuota
 	}
 	return tx.txn

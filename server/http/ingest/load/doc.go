@@ -25,7 +25,7 @@
 //
 // If the database refuses a transaction because of its content, the transaction is split in halves
 // until the table or the row at fault is found, and only that is rejected. Any other failure ends
-// the request, which the sender then repeats.
+// the request, which the sender then repeats. quota.go makes that harmless if a table is full.
 //
 // Tables are always locked in the order of their names and rows in the order of their keys, so
 // requests do not deadlock with each other.

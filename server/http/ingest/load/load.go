@@ -80,15 +80,17 @@ type loader struct {
 	login       store.Login
 	// isAtomic means that all points are stored or none.
 	isAtomic bool
+	// admitted has the tables whose quotas have been checked.
+	admitted map[schema.TableID]bool
+	// mayDouble says that a retry might give some points a second row. isSerial then allows only one
+	// transaction at a time, so that none commits after another has found a table full.
+	mayDouble, isSerial bool
 	// rowSplits counts the transactions that were split in order to find a bad row.
 	rowSplits atomic.Int64
 
-	// mu guards result, full and the rejections of batch.
+	// mu guards result and the rejections of batch.
 	mu     sync.Mutex
 	result Result
-	// full is the error of a table that has reached its max_size. The request fails with it, so that the sender keeps
-	// its points, but only after those of the other tables are stored.
-	full error
 }
 
 // Write stores a batch for a client whom the caller has authenticated. The tables are in the schema
@@ -249,12 +251,6 @@ func IsRowError(err error) bool {
 	isFromFunction := strings.Contains(e.Context, "PL/pgSQL function ") || strings.Contains(e.Context, `SQL function "`)
 	return isFromFunction && e.Code != sqlerr.LockNotAvailable && e.Code != sqlerr.ObjectInUse ||
 		e.Code == sqlerr.InsufficientPrivilege && strings.Contains(e.Message, "violates row-level security policy")
-}
-
-// isTableFull reports whether a table has reached its max_size.
-func isTableFull(err error) bool {
-	e, ok := errors.AsType[*sqlerr.Error](err)
-	return ok && e.Code == sqlerr.ConfigurationLimitExceeded && e.Table != ""
 }
 
 // isPermanent reports whether the same statement would fail again. An error that is not known to be

@@ -57,29 +57,9 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 			}
 		}
 	}
-	// The sender repeats its request for as long as a table is full, which would each time double the points
-	// that are appended. So those come last, and wait until the tables before them have room.
-	const keyed, limited, unlimited = 0, 1, 2
-	var rounds [unlimited + 1][]*plan
-	for _, p := range plans {
-		round := unlimited
-		if l.isAtomic || len(p.key) > 0 {
-			round = keyed
-		} else if p.target.MaxSize > 0 {
-			round = limited
-		}
-		rounds[round] = append(rounds[round], p)
+	if err := l.checkQuotas(plans); err != nil {
+		return err
 	}
-	for _, round := range rounds {
-		if err := l.writePlans(ctx, round); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// writePlans is writeTables for plans that have been arranged.
-func (l *loader) writePlans(ctx context.Context, plans []*plan) error {
 	for len(plans) > 0 {
 		var now, later []*plan
 		for _, p := range plans {
@@ -98,7 +78,7 @@ func (l *loader) writePlans(ctx context.Context, plans []*plan) error {
 		}
 		plans = later
 	}
-	return l.full
+	return nil
 }
 
 // writeTransactions runs the transactions of a large request concurrently, so that one of them computes while
@@ -115,6 +95,7 @@ func (l *loader) writeTransactions(ctx context.Context, transactions [][]rowRang
 	var next atomic.Int64
 	work := func(ctx context.Context, s *session.Direct) error {
 		w := &writer{loader: l, session: s}
+		s.ExceedQuotas(l.isAdmitted)
 		for i := next.Add(1) - 1; i < int64(len(transactions)); i = next.Add(1) - 1 {
 			if err := w.write(ctx, transactions[i], false); err != nil {
 				next.Store(int64(len(transactions))) // the sender has to repeat the request anyway
@@ -124,7 +105,7 @@ func (l *loader) writeTransactions(ctx context.Context, transactions [][]rowRang
 		return nil
 	}
 	var group errgroup.Group
-	for range min(len(transactions), maxWriters) - 1 {
+	for i := 1; i < min(len(transactions), maxWriters) && !l.isSerial; i++ {
 		release, ok := l.writers.admit(ctx, transactions, false)
 		if !ok {
 			break
@@ -210,14 +191,7 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 			w.mu.Unlock()
 		}
 		return nil
-	case isTableFull(err) && !w.isAtomic && len(ranges) > 1:
-		return w.writeHalves(ctx, ranges[:len(ranges)/2], ranges[len(ranges)/2:], mayExist)
-	case isTableFull(err) && !w.isAtomic:
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.full = err
-		return nil
-	case !isPermanent(err):
+	case !isPermanent(err) && !w.isFullTooLate(err):
 		return err
 	case w.isAtomic && slices.ContainsFunc(ranges, func(r rowRange) bool { return !w.isCurrent(r.plan) }):
 		return errTableChanged
@@ -230,7 +204,7 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		return w.writeHalves(ctx, ranges[:len(ranges)/2], ranges[len(ranges)/2:], mayExist)
 	case !w.isCurrent(r.plan):
 		return errTableChanged // the rows may fit the new definition
-	case IsRowError(err) && r.to-r.from > 1 && w.rowSplits.Add(1) <= maxRowSplits:
+	case (IsRowError(err) || w.isFullTooLate(err)) && r.to-r.from > 1 && w.rowSplits.Add(1) <= maxRowSplits:
 		middle := (r.from + r.to) / 2
 		return w.writeHalves(ctx, []rowRange{{r.plan, r.from, middle}}, []rowRange{{r.plan, middle, r.to}}, mayExist)
 	}
