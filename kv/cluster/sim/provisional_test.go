@@ -310,9 +310,12 @@ func (c troupe) lateRequest() {
 
 // The first statement in a term takes a timestamp. A restart may have made the leader forget its highest commit.
 func (c troupe) newTerm() {
+	// The old leader gets the new term, because no other node has a timestamp that it could wrongly go on using.
 	require.NoError(c.t, c.group.Transfer(c.t.Context(), c.heirID))
 	time.Sleep(20 * time.Millisecond)
-	o := c.autocommit(c.heir, readOne, 1)
+	require.NoError(c.t, c.heir.up().host.Group(c.group.ID()).Transfer(c.t.Context(), c.group.Replica()))
+	time.Sleep(20 * time.Millisecond)
+	o := c.autocommit(c.leader, readOne, 1)
 	require.False(c.t, o.isProvisional && !o.isForwarded)
 }
 
