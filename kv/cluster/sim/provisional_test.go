@@ -61,12 +61,14 @@ func (j *job) run(ctx context.Context, b *boot, x *txn.Txn, isForwarded bool) ([
 		w.Len(0)
 		return w.B, x.Insert(ctx, tbl, batch(tbl, int64(j.row), 0, vector.StringDatum(string(binary.BigEndian.AppendUint32(nil, j.number)))))
 	}
+	isProvisional := x.IsProvisional()
 	r := &runner{ctx: ctx, x: x, table: tbl, t: &transaction{n: j.number, reads: map[key]read{}}}
 	if err := r.execute(j.row, j.action); err != nil {
 		return nil, err
 	}
 	// A leader that is deposed during the statement may read at a timestamp above its successor's first
-	// commits. That equals a read at its own last commit, which is the timestamp to check.
+	// commits. That equals a read at its own last commit, which is the timestamp to check. That holds only for
+	// a provisional statement. Another may pass an acknowledged commit that is still prepared on other rows.
 	last := schema.Timestamp(0)
 	for _, g := range b.host.Groups() {
 		for _, s := range g.Shards(tbl.Storage()) {
@@ -74,7 +76,7 @@ func (j *job) run(ctx context.Context, b *boot, x *txn.Txn, isForwarded bool) ([
 		}
 	}
 	at := x.Snapshot.ReadTS()
-	if isForwarded && j.action != write && last != 0 {
+	if isForwarded && isProvisional && j.action != write && last != 0 {
 		at = min(at, last)
 	}
 	w.Uint(uint64(at))
