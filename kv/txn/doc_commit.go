@@ -75,8 +75,8 @@ package txn
 // kv/replication/tso/doc.go, and the coordinator's X1 to X7 are in doc.go.
 //
 //   - I1: The effects of a log entry, including its applied index, are one batch in the data store.
-//   - I2: As an exception to I1, journal pages and the versions of a large transaction may be
-//     written in earlier batches. Those versions may also be ingested as sorted files. Such files
+//   - I2: As an exception to I1, journal pages and the versions of a large transaction or of a move
+//     may be written in earlier batches. Those versions may also be ingested as sorted files. Such files
 //     can survive a crash that earlier entries do not. The read barrier hides them until the entry
 //     is published, and applying the entry again writes the same data.
 //   - I3: A transaction has one outcome, the first decision in the log, and it never changes. C is

@@ -19,6 +19,9 @@ const (
 	// Up to maxBulkCredit of the time without large writes counts as such a pause. A short chore thus does not
 	// wait for the debt of the one before it.
 	maxBulkCredit = 4 * time.Second
+	// Rest takes at most maxRestFactor of the time of the work. Under such pressure, most of that time is
+	// already spent waiting for cores.
+	maxRestFactor = 0.5
 )
 
 // bulkWrites orders the large log entries of a node. The Controller's mutex guards it.
@@ -64,5 +67,19 @@ func (c *Controller) PaceWrite(ctx context.Context, bytes int, debt float64) (do
 		// The flush of an entry costs as much again, so writes slow down twice as much as statements.
 		part := min(c.share.now/c.share.target(Delayed), 1)
 		b.next = end + time.Duration(float64(min(end-now, bulkTurn))*(1/(part*part)-1))
+	}
+}
+
+// Rest slows down work whose steps run on several nodes, and so cannot take turns. It pauses while the share is
+// less than one core. worked is how long the last step has taken.
+func (c *Controller) Rest(ctx context.Context, worked time.Duration) {
+	if c == nil {
+		return
+	}
+	if rest := time.Duration(float64(worked) * min(1/c.Share()-1, maxRestFactor)); rest > 0 {
+		select {
+		case <-time.After(min(rest, maxBulkWait)):
+		case <-ctx.Done():
+		}
 	}
 }

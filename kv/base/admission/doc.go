@@ -49,7 +49,7 @@
 //
 // Large log entries wait in PaceWrite. While commits are delayed, they go one at a time, and while those
 // are stalled, they rest up to three quarters of the time. From a debt of compactions of 0.5, their bytes
-// are slowed down until that debt stops growing.
+// are slowed down until that debt stops growing. A move, whose steps run on several nodes, calls Rest between them.
 //
 // Within its turns, long work also offers its core to waiting threads (yield.go).
 //

@@ -128,6 +128,22 @@ func TestBulkWrites(t *testing.T) {
 	}
 }
 
+// Work on several nodes rests only while it may not have a whole core.
+func TestRest(t *testing.T) {
+	for pressure, want := range map[Pressure]time.Duration{Busy: 0, Crowded: 0, Delayed: 50 * ms, Stalled: 50 * ms} {
+		synctest.Test(t, func(t *testing.T) {
+			c := New(2)
+			for range 10 {
+				time.Sleep(adjustEvery)
+				c.NotePressure(pressure)
+			}
+			began := time.Now()
+			c.Rest(t.Context(), 100*ms)
+			require.Equal(t, want, time.Since(began), "pressure %d", pressure)
+		})
+	}
+}
+
 // An entry whose group has lost its majority delays the next one only briefly.
 func TestStuckBulkWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

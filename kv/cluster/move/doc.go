@@ -7,7 +7,7 @@
 //	   step      where     effect
 //	1  record    etcd      the move is "copying"
 //	2  begin     both      the groups record it too
-//	3  copy      both      a snapshot of the source's keys, and all later writes, go into the target's log
+//	3  copy      both      snapshots of the source's keys, and the later writes, go into the target's log
 //	4  lock      etcd      an EXCLUSIVE lock waits for the table's writers, and holds up new ones
 //	5  close     source    it refuses writes, and waits for the admitted and prepared ones
 //	6  install   target    it gets the last writes and the shards' states, and can serve reads
@@ -44,6 +44,14 @@
 // over, and aborts none of them. The price is that a table which always has a long writing transaction
 // cannot move. The rows do not depend on the lock, which a fenced coordinator loses at any moment.
 //
+// # What a copy costs the writers
+//
+// A queue can write more during its move than it holds, and the copy competes with it on every replica. So the
+// source takes its snapshots in turn, and follows the writes to a shard only from its own snapshot on. Those
+// writes wait in memory, where most of a queue's become garbage and are dropped (replica.Export). All pages
+// are sorted, and the target ingests the large ones as files, past its memtables and mostly into the last
+// level. While commits are delayed, the source also rests between pages, as long as the writes have room to wait.
+//
 // # Why segments are not copied
 //
 // A segment has all shards of a slice group that are in one group, and the target may have its own for
@@ -52,7 +60,7 @@
 //
 // # Why an interrupted copy starts again
 //
-// The snapshot and the later writes exist only in the memory of the source's leader. Another replica has
+// The snapshots and the later writes exist only in the memory of the source's leader. Another replica has
 // collected other garbage, and its keys would not fit those that were sent.
 //
 // # Merging

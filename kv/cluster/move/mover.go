@@ -35,8 +35,10 @@ type Options struct {
 	ProcessorTime func() time.Duration
 	// Counters outlives the coordinator. Default: nobody reads them.
 	Counters *Counters
-	// PageBytes is how much is copied with one log entry. Default 512 KiB.
+	// PageBytes is how much a merge copies with one log entry. Default 512 KiB.
 	PageBytes int
+	// ExportBytes is the same for a move, whose pages become files of the target's store. Default 2 MiB.
+	ExportBytes int
 	// AtStage lets a test cause faults between the steps of a move. Default: nothing.
 	AtStage func(Stage)
 }
@@ -90,7 +92,8 @@ type Mover struct {
 
 // New returns a Mover. The caller closes it before the DB.
 func New(o Options) *Mover {
-	o.PageBytes, o.Counters = cmp.Or(o.PageBytes, 512<<10), cmp.Or(o.Counters, new(Counters))
+	o.PageBytes, o.ExportBytes = cmp.Or(o.PageBytes, 512<<10), cmp.Or(o.ExportBytes, 2<<20)
+	o.Counters = cmp.Or(o.Counters, new(Counters))
 	if o.AtStage == nil {
 		o.AtStage = func(Stage) {}
 	}

@@ -20,8 +20,9 @@ import (
 // This file proves that a copy has as many rows as its source. The switch leads to the deletion of the
 // source, so a fault in the planning or the copying would otherwise lose rows in silence.
 
-// maxPagesProvenUnderLock is the size up to which a move counts its rows while the writers wait. A larger
-// move counts before it locks the table, so its proof does not cover the writes of its last moments.
+// maxPagesProvenUnderLock is the size in Options.PageBytes up to which a move counts its rows while the writers
+// wait. A larger move counts before it locks the table, so its proof does not cover the writes of its
+// last moments.
 const maxPagesProvenUnderLock = 8
 
 var errWrongCopy = errors.New("the copy differs from its source, so the rows stay where they are")

@@ -58,10 +58,11 @@ type server struct {
 type export struct {
 	*replica.Export
 	id    schema.Timestamp
-	codec *mvcc.Codec
 	pages uint64
 	last  replica.Page
 	idle  *time.Timer
+	// begun is when the work on the last page began.
+	begun time.Time
 }
 
 // step is the request of a method. Each method uses some of the fields.
@@ -153,7 +154,7 @@ func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step
 	}
 	x.idle.Reset(exportIdle)
 	if name == methodRead {
-		return s.read(x, r.page, out)
+		return s.read(ctx, x, r.page, out)
 	}
 	summary, err := x.CloseShards(ctx)
 	out.Bytes(summary)
@@ -167,14 +168,10 @@ func (s *server) startExport(ctx context.Context, g *replica.Group, id schema.Ti
 	if s.export == nil || s.export.id != id {
 		s.dropExport()
 		x := &export{id: id}
-		if x.Export, err = g.Mover().Export(ctx, id); err != nil {
+		if x.Export, err = g.Mover().Export(ctx, id, replica.ExportOptions{PageBytes: s.opts.ExportBytes, Codec: s.codecOf}); err != nil {
 			return err
 		}
 		s.export, x.idle = x, time.AfterFunc(exportIdle, func() { s.expire(id) })
-		if x.codec, err = s.codecOf(ctx, x.Storage()); err != nil {
-			s.dropExport()
-			return err
-		}
 	}
 	out.Uint(s.export.Token[0])
 	out.Uint(s.export.Token[1])
@@ -226,9 +223,13 @@ func (s *server) codecOf(ctx context.Context, storage schema.TableID) (*mvcc.Cod
 	return mvcc.NewCodec(layout.WithDroppedColumns(t))
 }
 
-func (s *server) read(x *export, page uint64, out *wire.Writer) (err error) {
+func (s *server) read(ctx context.Context, x *export, page uint64, out *wire.Writer) (err error) {
 	if page == x.pages {
-		if x.last, err = x.Next(x.codec, s.opts.PageBytes); err != nil {
+		if x.last.MayRest { // the target's replicas have worked on the last page too
+			s.opts.DB.Admission().Rest(ctx, time.Since(x.begun))
+		}
+		x.begun = time.Now()
+		if x.last, err = x.Next(ctx); err != nil {
 			s.dropExport()
 			return err
 		}

@@ -56,7 +56,7 @@ func (t *transfer) run(ctx context.Context) error {
 	if err := t.catchUp(ctx); err != nil {
 		return err
 	}
-	if t.isProven = t.sent > maxPagesProvenUnderLock; t.isProven {
+	if t.isProven = t.record.CopiedBytes > maxPagesProvenUnderLock*int64(t.opts.PageBytes); t.isProven {
 		if err := t.proveBesideWriters(ctx); err != nil {
 			return err
 		}

@@ -37,6 +37,8 @@ var referenceScenarios = [2]string{"kv/cluster/sim", "TestReferenceScenarios"}
 
 var moveScenarios = [2]string{"kv/cluster/sim", "TestMoveScenarios"}
 
+var tapModel = [2]string{"kv/replication/replica", "TestTapKeepsWhatIsRead"}
+
 var mergeScenarios = [2]string{"kv/cluster/sim", "TestMergeScenarios"}
 
 var closeScenarios = [2]string{"kv/cluster/sim", "TestCloseScenarios"}
@@ -482,6 +484,12 @@ var protocolMutants = []mutant{
 	}},
 	{"a move copies pointers into a segment", [2]string{"kv/cluster/sim", "TestMoveSealed"}, []edit{
 		{"kv/replication/replica/export.go", "== keys.KindPart {", "== keys.KindPart && false {"},
+	}},
+	{"a move leaves out a tombstone that hides a copied version", tapModel, []edit{
+		{"kv/replication/replica/tap.go", "max(t.newest[i], t.taken)", "t.newest[i]"},
+	}},
+	{"a move leaves out history after it has told its horizon", [2]string{"kv/replication/replica", "TestMoveLeavesGarbage"}, []edit{
+		{"kv/replication/replica/export.go", "if !x.isClosed {", "if true {"},
 	}},
 	{"a move does not wait for prepared transactions", [2]string{"kv/replication/replica", "TestMoveWaitsForPrepared"}, []edit{
 		{"kv/replication/replica/export.go", "for l.isWritten(v) {", "for l.isWritten(v) && false {"},

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	kvread "github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -167,7 +169,9 @@ func (c cast) movingReference() {
 	replicas, _ := c.members(c.lockedIn)
 	move := &replica.Move{ID: c.now(), Phase: replica.MoveSending, Shards: []schema.ShardID{keys.Shard(locators[0][keys.RowOffset-keys.ShardLen:])}}
 	require.NoError(c.t, replicas[0].Mover().Begin(ctx, move))
-	export, err := replicas[0].Mover().Export(ctx, move.ID)
+	export, err := replicas[0].Mover().Export(ctx, move.ID, replica.ExportOptions{PageBytes: 1 << 10, Codec: func(context.Context, schema.TableID) (*mvcc.Codec, error) {
+		return nil, nil // no page is read
+	}})
 	require.NoError(c.t, err)
 	_, err = export.CloseShards(ctx)
 	require.NoError(c.t, err)

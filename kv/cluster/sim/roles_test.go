@@ -299,7 +299,7 @@ func (r *roles) coordinate(ctx context.Context) {
 	c.users.Go(func() { every(ctx, live.RenewEvery, func(ctx context.Context) { _ = registration.Renew(ctx) }) })
 	c.mover = move.New(move.Options{
 		Cluster: r.cluster, Table: r.catalog.Stored, Router: r.router, Oracle: r.oracle, DB: db, Coordinator: self, Logger: discard,
-		Data: r.b.data, PageBytes: 256, AtStage: r.w.atStage,
+		Data: r.b.data, PageBytes: 256, ExportBytes: 256, AtStage: r.w.atStage,
 	})
 	for _, job := range []func(context.Context) error{c.mover.Reopen, c.mover.Finish} {
 		c.users.Go(func() {

@@ -1,13 +1,10 @@
 package replica
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,120 +15,71 @@ import (
 )
 
 const (
-	// maxTapBytes bounds the writes that wait to be exported. A move that falls further behind fails.
-	maxTapBytes = 64 << 20
-	// drainPause is how often CloseShards looks whether the admitted writes have ended.
+	// One snapshot has as many shards as fill snapshotPages.
+	snapshotPages = 4
+	// Until all snapshots have been read, later writes wait until they fill heldPages. The longer they wait, the
+	// more of them are garbage, and the fewer sorted runs the target has to merge.
+	heldPages = 12
+	// drainPause is how often an Export looks whether the writes that it waits for have ended.
 	drainPause = 2 * time.Millisecond
 )
 
 // exportedKinds are the keys of a shard that a move copies. Of keys.KindList, it copies only the marks.
 var exportedKinds = [...]keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindList}
 
-// Export reads the shards of a move at the source's leader, during one term. It returns a snapshot of
-// their keys, and every write that is applied after that snapshot. The two have no key in common, so
-// their order does not matter. One goroutine at a time may use it, and closes it before the store.
+// Export reads the shards of a move at the source's leader, during one term. It takes a snapshot of a few shards
+// at a time, so that it need not follow the writes to the others yet. It returns the keys of each snapshot, and
+// the writes that are applied after it. The two have no key in common, so their order does not matter.
+// One goroutine at a time may use an Export, and closes it before the store.
 type Export struct {
 	// Token differs between any two exports of a group.
 	Token [2]uint64
 
-	l        *leader
-	tap      *tap
+	l    *leader
+	opts ExportOptions
+	tap  *tap
+	// run has the pages that have left the tap.
+	run [][]byte
+	// isRunsTurn alternates, so that neither the writes nor the snapshots hold up the others.
+	isRunsTurn bool
+	// isClosed is set by CloseShards.
+	isClosed bool
+
+	// covered counts the shards of all snapshots so far. The next four fields belong to the last one.
+	covered  int
 	snapshot *mvcc.View
+	codec    *mvcc.Codec
 	parts    *mvcc.Parts
 	it       *store.Iterator
-	// begun counts the key ranges that the iterator has entered. valid says that it is at a key.
+	// begun counts the key ranges that the iterators have entered. valid says that the last is at a key.
 	begun int
 	valid bool
 }
 
+// ExportOptions describes the pages of an Export.
+type ExportOptions struct {
+	// PageBytes is about the size of a page.
+	PageBytes int
+	// Codec returns a codec with every column of the rows that were committed before the call, also the dropped
+	// ones. A segment also has the rows of shards that stay, so sealed parts are turned into ordinary ones.
+	Codec func(context.Context, schema.TableID) (*mvcc.Codec, error)
+}
+
 // Page is a part of an Export.
 type Page struct {
-	// Pairs has store keys without their group, and their values. Each has its length before it.
+	// Pairs has store keys without their group, and their values. Each has its length before it. The keys
+	// of each kind ascend.
 	Pairs []byte
-	// Shards is how many shards of the snapshot have been read.
+	// Shards is how many shards have been read from their snapshots.
 	Shards int
 	// CaughtUp means that the pages so far have everything that was applied before this one was asked for.
 	CaughtUp bool
-}
-
-// tap collects the writes that the applier makes to the shards of a move.
-type tap struct {
-	move *Move
-
-	mu    sync.Mutex
-	pairs []byte
-	key   []byte
-	err   error
-}
-
-func (t *tap) add(w *mvcc.Write, ts schema.Timestamp) {
-	if !t.move.has(w.Shard) {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch {
-	case t.err != nil:
-	case len(t.pairs) > maxTapBytes:
-		t.pairs, t.err = nil, fmt.Errorf("%w: the shards are written faster than they are copied", ErrMoveStep)
-	case w.Kind == mvcc.Pack:
-		t.key = keys.AppendPart(t.key[:0], 0, w.Shard, w.Key)
-		t.pairs = AppendPair(t.pairs, t.key, mvcc.AppendPartValue(nil, ts, w.Value))
-	default:
-		t.key = w.AppendKey(t.key[:0], 0, ts)
-		t.pairs = AppendPair(t.pairs, t.key, w.Value)
-	}
-}
-
-// take removes about size bytes of pairs, and reports whether that was all.
-func (t *tap) take(size int) (pairs []byte, all bool, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r := reader{b: t.pairs}
-	for len(r.b) > 0 && len(t.pairs)-len(r.b) < size {
-		r.blob()
-		r.blob()
-	}
-	pairs, t.pairs = slices.Clip(t.pairs[:len(t.pairs)-len(r.b)]), r.b
-	return pairs, len(r.b) == 0, t.err
-}
-
-// sortPairs returns pairs in the order of their keys, in which each replica of the target stores them
-// faster. Pairs with equal keys keep their order, because the later one counts.
-func sortPairs(pairs []byte) []byte {
-	type pair struct {
-		key      []byte
-		from, to int
-	}
-	var all []pair
-	for r := (reader{b: pairs}); len(r.b) > 0; {
-		from := len(pairs) - len(r.b)
-		key, _ := r.blob(), r.blob()
-		all = append(all, pair{key, from, len(pairs) - len(r.b)})
-	}
-	slices.SortFunc(all, func(a, b pair) int { return cmp.Or(bytes.Compare(a.key, b.key), a.from-b.from) })
-	sorted := make([]byte, 0, len(pairs))
-	for _, p := range all {
-		sorted = append(sorted, pairs[p.from:p.to]...)
-	}
-	return sorted
-}
-
-func (t *tap) fail(why string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.pairs, t.err = nil, fmt.Errorf("%w: %s", ErrMoveStep, why)
-}
-
-// failExport fails the export of shards that lose keys other than by a write.
-func (m *machine) failExport(ids []schema.ShardID) {
-	if t := m.tap.Load(); t != nil && slices.ContainsFunc(ids, t.move.has) {
-		t.fail("a shard or an index has been dropped")
-	}
+	// MayRest means that the next page is not urgent: snapshots remain, and later writes have room to wait.
+	MayRest bool
 }
 
 // Export begins to read a move that is in the phase MoveSending. The group's previous Export fails.
-func (mv Mover) Export(ctx context.Context, id schema.Timestamp) (*Export, error) {
+func (mv Mover) Export(ctx context.Context, id schema.Timestamp, o ExportOptions) (*Export, error) {
 	g := mv.g
 	l, err := g.current(ctx)
 	if err != nil {
@@ -141,18 +89,11 @@ func (mv Mover) Export(ctx context.Context, id schema.Timestamp) (*Export, error
 	if v == nil || v.Phase != MoveSending {
 		return nil, fmt.Errorf("%w: group %d is not sending it", ErrMoveStep, g.id)
 	}
-	// This does most of the work of start without holding up the applier.
-	if err := g.m.rows.Settle(ctx, v.has); err != nil {
-		return nil, err
+	x := &Export{Token: [2]uint64{l.term, g.h.proposals.Add(1)}, l: l, opts: o, tap: &tap{move: v}}
+	if old := g.m.tap.Swap(x.tap); old != nil {
+		old.fail("another one has begun")
 	}
-	x := &Export{Token: [2]uint64{l.term, g.h.proposals.Add(1)}, l: l, tap: &tap{move: v}}
-	if err := g.betweenEntries(x.start); err != nil {
-		return nil, err
-	}
-	if x.it, err = x.snapshot.NewIter(nil); err == nil {
-		x.parts, err = mvcc.NewParts(x.snapshot, mvcc.MaxTimestamp)
-	}
-	if err != nil {
+	if err := x.nextSnapshot(ctx); err != nil {
 		return nil, errors.Join(err, x.Close())
 	}
 	return x, nil
@@ -178,52 +119,85 @@ func (g *Group) betweenEntries(f func() error) error {
 	}
 }
 
-// start takes the snapshot and sets the tap, at the same position in the log.
-func (x *Export) start() (err error) {
-	m, v := x.l.g.m, x.tap.move
-	if len(m.progress) > 0 && x.l.isWritten(v) { // a later step may overwrite a version of the snapshot
-		return fmt.Errorf("%w: a large commit is being applied", ErrMoveStep)
+// nextSnapshot replaces the snapshot by one of the next shards.
+func (x *Export) nextSnapshot(ctx context.Context) (err error) {
+	g, from := x.l.g, x.covered
+	for size := int64(0); x.covered < len(x.tap.move.Shards) && size < int64(snapshotPages*x.opts.PageBytes); x.covered++ {
+		s, _ := g.m.shardState(x.tap.move.Shards[x.covered])
+		size += s.bytes
 	}
-	if x.snapshot, err = m.rows.Export(v.Shards); err != nil {
+	next := &Move{Shards: x.tap.move.Shards[from:x.covered]}
+	// Settling does most of the work of takeSnapshot without holding up the applier.
+	if err := errors.Join(x.closeSnapshot(), g.m.rows.Settle(ctx, next.has)); err != nil {
+		return err
+	}
+	for {
+		if err := g.betweenEntries(func() error { return x.takeSnapshot(next) }); err != nil {
+			return err
+		}
+		if x.snapshot != nil {
+			break
+		}
+		if err := x.l.pause(ctx); err != nil {
+			return err
+		}
+	}
+	if x.it, err = x.snapshot.NewIter(nil); err == nil {
+		x.parts, err = mvcc.NewParts(x.snapshot, mvcc.MaxTimestamp)
+	}
+	if err == nil {
+		x.codec, err = x.opts.Codec(ctx, next.table())
+	}
+	return err
+}
+
+// takeSnapshot takes a snapshot of some shards and adds them to the tap, at the same position in the log.
+// It does neither halfway through a large commit, whose later steps may overwrite a version of the snapshot.
+func (x *Export) takeSnapshot(next *Move) (err error) {
+	m := x.l.g.m
+	if len(m.progress) > 0 && x.l.isWritten(next) {
+		return nil
+	}
+	if x.snapshot, err = m.rows.Export(next.Shards); err != nil {
 		return errors.Join(ErrMoveStep, err)
 	}
-	if old := m.tap.Swap(x.tap); old != nil {
-		old.fail("another one has begun")
+	for _, id := range next.Shards {
+		s, _ := m.shardState(id)
+		x.tap.newest = append(x.tap.newest, s.newestStored())
 	}
 	return nil
 }
 
-// Storage returns the storage ID of the exported table.
-func (x *Export) Storage() schema.TableID { return x.tap.move.table() }
-
-// Next returns a page of about size bytes. A segment also has the rows of shards that stay, so sealed
-// parts are turned into ordinary ones. The codec for that must be newer than the Export, and include
-// the dropped columns. After an error the Export is of no more use.
-func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
-	// New writes get only half of a page, so that they cannot keep the snapshot from being sent.
-	if p.Pairs, p.CaughtUp, err = x.tap.take(size / 2); err != nil {
-		return p, err
+// Next returns the next page. After an error the Export is of no more use.
+func (x *Export) Next(ctx context.Context) (p Page, err error) {
+	shards := len(x.tap.move.Shards)
+	for err == nil && !x.seek() && x.it.Error() == nil && x.covered < shards {
+		err = x.nextSnapshot(ctx)
 	}
-	p.Pairs = sortPairs(p.Pairs)
-	shards := x.tap.move.Shards
-	for x.seek() && len(p.Pairs) < size {
-		if key := x.it.Key(); keys.Kind(key[groupLen]) == keys.KindList && !keys.IsMark(key) {
-			x.valid = x.it.Next() // the page of a list is of no use without its segment
-			continue
+	waiting, tapErr := x.tap.size()
+	if err != nil || tapErr != nil {
+		return p, errors.Join(err, tapErr)
+	}
+	if len(x.run) == 0 && (!x.valid || waiting >= heldPages*x.opts.PageBytes) {
+		var horizon schema.Timestamp
+		if !x.isClosed { // the target will not learn of a later one
+			horizon = x.l.g.m.rows.Collectable(x.tap.move.table())
 		}
-		value, err := x.it.ValueAndErr()
-		if err == nil && keys.Kind(x.it.Key()[groupLen]) == keys.KindPart {
-			value, err = x.parts.Unseal(codec, x.it.Key(), value)
-		}
-		if err != nil {
+		if x.run, err = x.tap.take(horizon, x.opts.PageBytes); err != nil {
 			return p, err
 		}
-		p.Pairs = AppendPair(p.Pairs, x.it.Key(), value)
-		x.valid = x.it.Next()
+		p.CaughtUp = !x.valid
 	}
-	if p.Shards = len(shards); x.valid {
-		p.Shards, p.CaughtUp = (x.begun-1)/len(exportedKinds), false
+	if x.isRunsTurn = len(x.run) > 0 && (!x.valid || !x.isRunsTurn); x.isRunsTurn {
+		p.Pairs = x.run[0]
+		x.run = slices.Delete(x.run, 0, 1)
+	} else if p.Pairs, err = x.readStored(); err != nil {
+		return p, err
 	}
+	if p.Shards = x.covered; x.valid {
+		p.Shards = (x.begun - 1) / len(exportedKinds)
+	}
+	p.CaughtUp, p.MayRest = p.CaughtUp && len(x.run) == 0, p.Shards < shards && waiting < maxTapBytes/2
 	// After its term a replica may receive a Raft snapshot, whose writes pass no tap.
 	if !x.l.g.Holds(x.l.term) {
 		return p, fmt.Errorf("%w: the leader has changed", ErrMoveStep)
@@ -231,10 +205,31 @@ func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
 	return p, x.it.Error()
 }
 
-// seek moves to the next key range if the current one has ended. It reports whether there is a key.
+// readStored returns a page with the next keys of the snapshot.
+func (x *Export) readStored() (page []byte, _ error) {
+	if x.valid {
+		page = make([]byte, 0, x.opts.PageBytes+x.opts.PageBytes/16)
+	}
+	for ; x.seek() && len(page) < x.opts.PageBytes; x.valid = x.it.Next() {
+		if key := x.it.Key(); keys.Kind(key[groupLen]) == keys.KindList && !keys.IsMark(key) {
+			continue // the page of a list is of no use without its segment
+		}
+		value, err := x.it.ValueAndErr()
+		if err == nil && keys.Kind(x.it.Key()[groupLen]) == keys.KindPart {
+			value, err = x.parts.Unseal(x.codec, x.it.Key(), value)
+		}
+		if err != nil {
+			return nil, err
+		}
+		page = AppendPair(page, x.it.Key(), value)
+	}
+	return page, nil
+}
+
+// seek moves to the snapshot's next key range if the current one has ended. It reports whether there is a key.
 func (x *Export) seek() bool {
 	shards, kinds := x.tap.move.Shards, len(exportedKinds)
-	for ; !x.valid && x.it.Error() == nil && x.begun < len(shards)*kinds; x.begun++ {
+	for ; !x.valid && x.it.Error() == nil && x.begun < x.covered*kinds; x.begun++ {
 		id := shards[x.begun/kinds]
 		x.it.SetBounds(shardRange(x.l.g.id, exportedKinds[x.begun%kinds], id))
 		x.valid = x.it.First()
@@ -246,9 +241,13 @@ func (x *Export) seek() bool {
 // The next page that has caught up is then the last. The result is the summary for Mover.Install.
 func (x *Export) CloseShards(ctx context.Context) (summary []byte, err error) {
 	l, m, v := x.l, x.l.g.m, x.tap.move
+	if x.covered < len(v.Shards) { // a later snapshot could lack history that the summary promises
+		return nil, fmt.Errorf("%w: it has not caught up", ErrMoveStep)
+	}
 	if err := l.closeAndDrain(ctx, v); err != nil {
 		return nil, err
 	}
+	x.isClosed = true
 	summary = appendTS(appendTS(nil, m.rows.Horizon()), m.rows.Forgot(v.table()))
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -272,12 +271,8 @@ func (l *leader) closeAndDrain(ctx context.Context, v *Move) error {
 		if _, err := l.g.TableBarrier(ctx, mvcc.MaxTimestamp, v.table()); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(drainPause):
-		case <-l.lost:
-			return ErrNotLeader
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := l.pause(ctx); err != nil {
+			return err
 		}
 	}
 	l.g.m.mu.Lock()
@@ -286,6 +281,17 @@ func (l *leader) closeAndDrain(ctx context.Context, v *Move) error {
 		return ErrNotLeader
 	}
 	return nil
+}
+
+func (l *leader) pause(ctx context.Context) error {
+	select {
+	case <-time.After(drainPause):
+		return nil
+	case <-l.lost:
+		return ErrNotLeader
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // isWritten reports whether an admitted or prepared transaction writes the shards.
@@ -301,13 +307,21 @@ func (l *leader) isWritten(v *Move) bool {
 }
 
 // Close releases the Export.
-func (x *Export) Close() (err error) {
+func (x *Export) Close() error {
 	x.l.g.m.tap.CompareAndSwap(x.tap, nil)
+	return x.closeSnapshot()
+}
+
+func (x *Export) closeSnapshot() (err error) {
 	if x.parts != nil {
 		err = x.parts.Close()
 	}
 	if x.it != nil {
 		err = errors.Join(err, x.it.Close())
 	}
-	return errors.Join(err, x.snapshot.Close())
+	if x.snapshot != nil {
+		err = errors.Join(err, x.snapshot.Close())
+	}
+	x.parts, x.it, x.snapshot = nil, nil, nil
+	return err
 }

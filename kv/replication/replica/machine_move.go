@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/storage/rowstore"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -167,15 +168,18 @@ func (m *machine) receivePage(v Move, r *reader) (func(), error) {
 	case number > v.pages:
 		return nil, fmt.Errorf("%w: page %d is missing", ErrMoveStep, v.pages)
 	}
-	for len(r.b) > 0 {
-		m.key = append(binary.BigEndian.AppendUint32(m.key[:0], uint32(m.gid)), r.blob()...)
-		value := r.blob()
-		if r.err != nil || !isRowData(m.key) || !v.has(shardOf(m.key)) {
-			return nil, fmt.Errorf("%w: its page has the key %x", ErrMoveStep, m.key)
+	var pairs []rowstore.Pair
+	for all := make([]byte, 0, len(r.b)/4); len(r.b) > 0; {
+		from := len(all)
+		all = append(binary.BigEndian.AppendUint32(all, uint32(m.gid)), r.blob()...)
+		p := rowstore.Pair{Key: all[from:], Value: r.blob()}
+		if r.err != nil || !isRowData(p.Key) || !v.has(shardOf(p.Key)) {
+			return nil, fmt.Errorf("%w: its page has the key %x", ErrMoveStep, p.Key)
 		}
-		if err := m.rows.Import(m.key, value); err != nil {
-			return nil, err
-		}
+		pairs = append(pairs, p)
+	}
+	if err := m.rows.ImportAll(pairs); err != nil {
+		return nil, err
 	}
 	v.pages++
 	return func() { m.publishMove(v.ID, &v) }, m.putMove(&v)

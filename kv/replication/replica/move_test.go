@@ -2,12 +2,15 @@ package replica
 
 import (
 	"context"
+	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -20,10 +23,16 @@ type testMove struct {
 	from, to int
 	export   *Export
 	pages    [][]byte
+	// pageBytes is at first so small that a page has one key.
+	pageBytes    int
+	shards       []schema.ShardID
+	afterClosing func()
 }
 
-func newTestMove(t *testing.T) *testMove {
-	m := &testMove{node: openNode(t, store.MemFS(), nodeOptions{groups: 2}), from: 1, to: 2}
+func newTestMove(t *testing.T) *testMove { return newTestMoveOn(t, store.MemFS()) }
+
+func newTestMoveOn(t *testing.T, fs store.FS) *testMove {
+	m := &testMove{node: openNode(t, fs, nodeOptions{groups: 2}), from: 1, to: 2, pageBytes: 1, shards: []schema.ShardID{sh(1, 0)}}
 	m.openShards(0, 1)
 	t.Cleanup(func() {
 		m.closeExport()
@@ -40,7 +49,7 @@ func (m *testMove) closeExport() {
 }
 
 func (m *testMove) record(phase MovePhase) *Move {
-	return &Move{ID: m.id, Phase: phase, Shards: []schema.ShardID{sh(1, 0)}}
+	return &Move{ID: m.id, Phase: phase, Shards: m.shards}
 }
 
 func (m *testMove) begin() {
@@ -48,13 +57,15 @@ func (m *testMove) begin() {
 	require.NoError(m.t, m.g(m.from).Mover().Begin(ctx, m.record(MoveSending)))
 	require.NoError(m.t, m.g(m.to).Mover().Begin(ctx, m.record(MoveReceiving)))
 	var err error
-	m.export, err = m.g(m.from).Mover().Export(ctx, m.id)
+	m.export, err = m.g(m.from).Mover().Export(ctx, m.id, ExportOptions{
+		PageBytes: m.pageBytes, Codec: func(context.Context, schema.TableID) (*mvcc.Codec, error) { return nil, nil },
+	})
 	require.NoError(m.t, err)
 }
 
 // copyKey copies a page with one key, and reports whether that was all.
 func (m *testMove) copyKey() bool {
-	p, err := m.export.Next(nil, 2)
+	p, err := m.export.Next(ctx)
 	require.NoError(m.t, err)
 	require.NoError(m.t, m.g(m.to).Mover().ReceivePage(ctx, m.id, uint64(len(m.pages)), p.Pairs))
 	m.pages = append(m.pages, p.Pairs)
@@ -64,6 +75,9 @@ func (m *testMove) copyKey() bool {
 func (m *testMove) finish() {
 	summary, err := m.export.CloseShards(ctx)
 	require.NoError(m.t, err)
+	if m.afterClosing != nil {
+		m.afterClosing()
+	}
 	for done := false; !done; {
 		done = m.copyKey()
 	}
@@ -156,8 +170,10 @@ func testMoveClosesShards(t *testing.T) {
 func TestMoveIgnoresLateSteps(t *testing.T) {
 	m := newTestMove(t)
 	m.begin()
-	m.mustCommit(1, insert("a", "first"), blind("a", "second"))
-	m.copyKey()
+	ts := m.mustCommit(1, insert("a", "first"), blind("a", "second"))
+	// A page can end between two writes of one commit.
+	m.pages = [][]byte{AppendPair(nil, keys.AppendVersion(append(keys.AppendRowPrefix(nil, 0, sh(1, 0)), "a\x00"...), ts), []byte("first"))}
+	require.NoError(t, m.g(2).Mover().ReceivePage(ctx, m.id, 0, m.pages[0]))
 	m.copyKey()
 	require.NoError(t, m.g(2).Mover().ReceivePage(ctx, m.id, 0, m.pages[0]))
 	require.ErrorIs(t, m.g(2).Mover().ReceivePage(ctx, m.id, 2, []byte{1, 2, 0}), ErrMoveStep)
@@ -183,7 +199,7 @@ func TestMoveBesideDrops(t *testing.T) {
 	m.from, m.to = 2, 1
 	m.begin()
 	require.NoError(t, m.g(2).DropShards(ctx, []schema.ShardID{sh(1, 0)}))
-	_, err := m.export.Next(nil, 2)
+	_, err := m.export.Next(ctx)
 	require.ErrorIs(t, err, ErrMoveStep)
 }
 
@@ -241,12 +257,63 @@ func FuzzMove(f *testing.F) {
 	})
 }
 
-// A transaction can write a key twice with one timestamp, and the target must end up with the later value.
-func TestSortPairsKeepsLastWriteLast(t *testing.T) {
-	var mixed, first, second []byte
-	for i := range byte(100) {
-		mixed = AppendPair(AppendPair(mixed, []byte("....b"), []byte{i}), []byte("....a"), []byte{^i})
-		first, second = AppendPair(first, []byte("....a"), []byte{^i}), AppendPair(second, []byte("....b"), []byte{i})
+// The writes to a shard travel only from its own snapshot on. Until the last snapshot, the shards cannot close.
+func TestMoveTakesSnapshotsInTurn(t *testing.T) {
+	m := newTestMove(t)
+	m.shards = []schema.ShardID{sh(1, -1), sh(1, 0)}
+	require.NoError(t, m.g(1).OpenShards(ctx, []ShardOpen{{ID: sh(1, -1)}}, 1))
+	now := m.oracle.now()
+	_, err := m.g(1).Committer().Commit(ctx, CommitRequest{Write: Write{Txn: m.ids.Next(), ReadTS: now, WriteSet: set(sh(1, -1), now, insert("first", "shard"))}})
+	require.NoError(t, err)
+	m.begin()
+	m.mustCommit(1, insert("a", "1"), insert("b", "1"))
+	waiting, err := m.export.tap.size()
+	require.NoError(t, err)
+	require.Zero(t, waiting)
+	_, err = m.export.CloseShards(ctx)
+	require.ErrorIs(t, err, ErrMoveStep)
+	m.copyKey()
+	m.copyKey()
+	ts := m.mustCommit(1, update("a", "2"))
+	m.finish()
+	require.Equal(t, []string{"1", "2", "1"}, []string{m.get(2, ts-1, "a"), m.moved(), m.get(2, ts, "b")})
+}
+
+// Versions that become garbage while they wait do not travel. But the target has all the history that the
+// source had when it closed.
+func TestMoveLeavesGarbage(t *testing.T) {
+	m := newTestMove(t)
+	m.begin()
+	m.mustCommit(1, insert("a", "collected"), insert("b", "collected"))
+	m.mustCommit(1, update("a", "1"), remove("b"))
+	m.collect(1)
+	require.True(t, m.copyKey())
+	require.NotContains(t, string(m.pages[0]), "collected")
+	old := m.mustCommit(1, update("a", "2"))
+	m.mustCommit(1, update("a", "3"))
+	m.afterClosing = func() { m.collect(1) }
+	m.finish()
+	require.Equal(t, []string{"2", "3"}, []string{m.get(2, old, "a"), m.moved()})
+}
+
+// Pages that the target has ingested as files can survive a crash that the move's earlier entries do not.
+func TestMoveIngestsPages(t *testing.T) {
+	fs := store.NewCrashableMem()
+	m := newTestMoveOn(t, fs)
+	m.pageBytes = 300 << 10
+	long := strings.Repeat("x", 500)
+	var rows []write
+	for i := range 2000 {
+		rows = append(rows, insert(strconv.Itoa(i), long))
 	}
-	require.Equal(t, append(first, second...), sortPairs(mixed))
+	m.mustCommit(1, rows...)
+	m.begin()
+	m.mustCommit(1, remove("1"), update("2", "new"))
+	m.finish()
+	require.GreaterOrEqual(t, m.data.Metrics().Ingest.Count, uint64(3))
+	image := fs.CrashClone(store.CrashCloneCfg{})
+	m.close()
+	m.node = openNode(t, image, nodeOptions{groups: 2, oracle: m.oracle, epoch: 2})
+	now := m.oracle.now()
+	require.Equal(t, []string{long, "", "new", long}, []string{m.get(2, now, "0"), m.get(2, now, "1"), m.get(2, now, "2"), m.get(2, now, "999")})
 }

@@ -53,6 +53,8 @@ type collector struct {
 	missed map[schema.ShardID]missed
 	// trimmed has the horizons of the last trimming, until a collection in the store takes them.
 	trimmed Horizons
+	// complete is the highest horizon of a trimming. All commits up to it have been applied.
+	complete schema.Timestamp
 	// forgot has, by storage, below which timestamp reads may miss what they would have to see.
 	forgot map[schema.TableID]schema.Timestamp
 

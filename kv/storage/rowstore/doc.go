@@ -11,7 +11,8 @@
 // The versions of a busy shard go to its journal instead of their own keys (package directory). Each
 // replica decides that by itself. A shard leaves the directory before its keys change in any other way.
 // The versions of a large transaction are sorted and ingested as files (bulk.go), past the journals
-// (bypass.go). Those of a scheduled commit are stored before anybody may see them (withheld.go).
+// (bypass.go). Those of a scheduled commit are stored before anybody may see them (withheld.go). The
+// large pages of a move are ingested too (import.go).
 //
 // # Reading
 //

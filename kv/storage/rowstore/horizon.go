@@ -53,6 +53,13 @@ func (g *Group) Forgot(storage schema.TableID) schema.Timestamp {
 	return g.collector.forgot[storage]
 }
 
+// Collectable returns a timestamp up to which all commits have been applied, and below which nobody may read a storage.
+func (g *Group) Collectable(storage schema.TableID) schema.Timestamp {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return min(g.collector.complete, g.collector.forgot[storage])
+}
+
 // Horizon returns the highest timestamp at which the group has collected.
 func (g *Group) Horizon() schema.Timestamp { return schema.Timestamp(g.collector.horizon.Load()) }
 

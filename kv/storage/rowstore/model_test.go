@@ -401,7 +401,11 @@ func (m *model) moveAwayAndBack(id schema.ShardID) {
 		o.lock.Lock()
 		defer o.lock.Unlock()
 		o.Imported(id, info.Superseded)
-		return each(pairs, func(p [2][]byte) error { return o.Import(p[0], p[1]) })
+		var all []Pair
+		for _, p := range pairs {
+			all = append(all, Pair{p[0], p[1]})
+		}
+		return o.ImportAll(all)
 	})
 }
 

@@ -183,6 +183,11 @@ func (g *Group) Export(shards []schema.ShardID) (*mvcc.View, error) {
 
 // Import stores a version, a part or a mark as it is. Its shard must not be in the directory.
 func (g *Group) Import(storeKey, value []byte) error {
+	g.noteImport(storeKey)
+	return g.batch.Set(storeKey, value, nil)
+}
+
+func (g *Group) noteImport(storeKey []byte) {
 	kind := keys.Kind(storeKey[kindOffset])
 	if kind != keys.KindPart && kind != keys.KindList {
 		g.s.source.Storing(storeKey)
@@ -190,7 +195,6 @@ func (g *Group) Import(storeKey, value []byte) error {
 	if kind == keys.KindRow || kind == keys.KindPart {
 		g.breakTail(keys.Shard(storeKey[keys.RowOffset-keys.ShardLen:]))
 	}
-	return g.batch.Set(storeKey, value, nil)
 }
 
 // Imported says that a shard has arrived with garbage up to a timestamp. The caller holds the group's mutex.

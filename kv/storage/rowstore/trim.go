@@ -30,7 +30,7 @@ func (g *Group) Trim(ctx context.Context, h Horizons, ready func() error, send f
 			return err
 		}
 		g.mu.Lock()
-		c.trimmed = h
+		c.trimmed, c.complete = h, max(c.complete, h.All)
 		g.mu.Unlock()
 		return g.sendCheckpoints(shards, &h, send)
 	})

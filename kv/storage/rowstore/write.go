@@ -98,9 +98,9 @@ func (g *Group) Apply(s *Shard, w *mvcc.Write, ts schema.Timestamp, setBytes int
 	return err
 }
 
-// isNewKey reports whether a write gives a value to a key that has none, and so leaves no garbage. A new
+// IsNewKey reports whether a write gives a value to a key that has none, and so leaves no garbage. A new
 // forwarding entry or unique index entry is no Insert, but the leader has checked that its key is free.
-func isNewKey(w *mvcc.Write) bool {
+func IsNewKey(w *mvcc.Write) bool {
 	return w.Kind == mvcc.Insert || w.Kind == mvcc.Replace && w.Check == mvcc.Absent
 }
 
@@ -124,7 +124,7 @@ func (g *Group) addToJournal(s *Shard, w *mvcc.Write, ts schema.Timestamp) (ok b
 	if g.target == nil || err != nil {
 		return false, err
 	}
-	if ok, err = g.target.Add(&directory.Write{Key: w.Key, Value: w.Value, TS: ts, Index: w.Index, Insert: isNewKey(w)}); !ok {
+	if ok, err = g.target.Add(&directory.Write{Key: w.Key, Value: w.Value, TS: ts, Index: w.Index, Insert: IsNewKey(w)}); !ok {
 		g.target = nil
 		return false, err
 	}
@@ -158,7 +158,7 @@ func (g *Group) addToStore(s *Shard, w *mvcc.Write, ts schema.Timestamp, isSmall
 	if p := &s.pending; g.isIndexBuild {
 		p.builtEntries.add(key)
 		p.builtAt = min(cmp.Or(p.builtAt, ts), ts)
-	} else if !isNewKey(w) && (g.bulk == nil || g.bulk.lists(s, key)) {
+	} else if !IsNewKey(w) && (g.bulk == nil || g.bulk.lists(s, key)) {
 		if g.over.append(supersededKey{by: ts}, key); g.over.size() >= supersededPart {
 			g.mu.Lock()
 			g.collector.take(&g.over)

@@ -63,7 +63,7 @@ func (s *Store) exciseConsumed(ctx context.Context, level0 []pebble.SSTableInfo)
 func (s *Store) isWorthExcising(files []pebble.SSTableInfo, r pebble.KeyRange) bool {
 	count, size := 0, uint64(0)
 	for i := range files {
-		if compareKeys(files[i].Largest.UserKey, r.End) < 0 {
+		if CompareKeys(files[i].Largest.UserKey, r.End) < 0 {
 			count, size = count+1, size+files[i].Size
 		}
 	}
@@ -102,7 +102,7 @@ func (s *Store) isCompacting(r pebble.KeyRange) (overlaps bool) {
 // open snapshot, or after a crash.
 func (s *Store) emptyStart(r pebble.KeyRange) (_ pebble.KeyRange, err error) {
 	shorten := func(reader Reader, durable bool) {
-		if err != nil || compareKeys(r.Start, r.End) >= 0 {
+		if err != nil || CompareKeys(r.Start, r.End) >= 0 {
 			return
 		}
 		var it *Iterator
@@ -126,5 +126,5 @@ func (s *Store) emptyStart(r pebble.KeyRange) (_ pebble.KeyRange, err error) {
 
 // sortByFirstKey sorts the files of level 0, which Pebble lists by age.
 func sortByFirstKey(files []pebble.SSTableInfo) {
-	slices.SortFunc(files, func(a, b pebble.SSTableInfo) int { return compareKeys(a.Smallest.UserKey, b.Smallest.UserKey) })
+	slices.SortFunc(files, func(a, b pebble.SSTableInfo) int { return CompareKeys(a.Smallest.UserKey, b.Smallest.UserKey) })
 }

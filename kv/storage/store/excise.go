@@ -28,8 +28,8 @@ func (s *Store) checkCuts(ctx context.Context, from, to []byte) error {
 		return err
 	}
 	for _, t := range slices.Concat(levels...) {
-		end := compareKeys(t.Largest.UserKey, to)
-		hasLeft, hasRight := compareKeys(t.Smallest.UserKey, from) < 0, end > 0 || end == 0 && !t.Largest.IsExclusiveSentinel()
+		end := CompareKeys(t.Largest.UserKey, to)
+		hasLeft, hasRight := CompareKeys(t.Smallest.UserKey, from) < 0, end > 0 || end == 0 && !t.Largest.IsExclusiveSentinel()
 		if !hasLeft && !hasRight {
 			continue
 		}

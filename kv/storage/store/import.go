@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
@@ -152,6 +153,23 @@ func (s *Store) Ingest(imports []*Import) error {
 	s.writes.RLock()
 	defer s.writes.RUnlock()
 	return errors.Join(s.headers.count(func() error { return s.db.Ingest(context.Background(), paths) }), s.Failed())
+}
+
+// ClearWay prepares for ingesting the keys from first to last. If their range is empty, it splits the files that
+// span it. Those would keep the new file from the last level, and their compactions would rewrite it.
+func (s *Store) ClearWay(ctx context.Context, first, last []byte) {
+	r := wholePrefixes(first, last)
+	if CompareKeys(r.Start, r.End) >= 0 || s.isCompacting(r) {
+		return
+	}
+	// After an error the files only stay as they are. The event listener hears of serious ones.
+	levels, err := s.db.SSTables(pebble.WithKeyRangeFilter(r.Start, r.End))
+	if err != nil || len(slices.Concat(levels...)) == 0 {
+		return
+	}
+	if empty, err := s.emptyStart(r); err == nil && bytes.Equal(empty.End, r.End) { // this holds up no writer
+		_ = s.exciseIfEmpty(ctx, r)
+	}
 }
 
 // MemTableBytes returns the size of a full memtable.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -67,4 +68,28 @@ func TestImport(t *testing.T) {
 	s = open(crashed)
 	require.Equal(t, want, all(s))
 	require.NoError(t, s.Close())
+}
+
+// A file whose range is empty reaches the last level, although other files span that range. A range with keys keeps them.
+func TestClearWay(t *testing.T) {
+	s, err := Open(Options{Dir: "data", FS: MemFS()})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close()) }()
+	key := func(n byte) []byte { return []byte{0, 0, 0, 1, kindRow, n, 0} }
+	b := s.NewBatch()
+	defer b.Close()
+	require.NoError(t, errors.Join(b.Set(key(1), nil, nil), b.Set(key(9), nil, nil), s.Apply(b), s.Flush(), s.compact(t.Context(), key(1), key(9))))
+	ingest := func(first, last byte) {
+		s.ClearWay(t.Context(), key(first), key(last))
+		i := s.NewImport()
+		require.NoError(t, errors.Join(i.Set(key(first), nil), i.Set(key(last), nil), s.Ingest([]*Import{i})))
+	}
+	ingest(4, 5)
+	require.EqualValues(t, 1, s.Metrics().Levels[6].TablesIngested)
+	ingest(3, 6)
+	for _, n := range []byte{1, 3, 4, 5, 6, 9} {
+		_, closer, err := s.Get(key(n))
+		require.NoError(t, err)
+		require.NoError(t, closer.Close())
+	}
 }

@@ -113,7 +113,7 @@ func (p tablePrefix) boundAfter(start []byte) []byte {
 	// The zero byte ends a key without a version. The upper bound need not be exact, because
 	// it only decides where files end.
 	for _, bound := range [][]byte{slices.Concat(p[:], []byte{0}), slices.Concat(p[:], []byte{0xff, 0xff, 0xff, 0})} {
-		if compareKeys(bound, start) > 0 {
+		if CompareKeys(bound, start) > 0 {
 			return bound
 		}
 	}
@@ -122,7 +122,7 @@ func (p tablePrefix) boundAfter(start []byte) []byte {
 
 // earlier returns the lower of two bounds. nil is above all.
 func earlier(a, b []byte) []byte {
-	if a == nil || b != nil && compareKeys(b, a) < 0 {
+	if a == nil || b != nil && CompareKeys(b, a) < 0 {
 		return b
 	}
 	return a

@@ -160,5 +160,5 @@ func (o *Options) largestTable() int64 {
 	return min(max(o.Cache.bytes/tablesPerCache, tableSizeMin), tableSizeMax)
 }
 
-// compareKeys is the order of the store.
-func compareKeys(a, b []byte) int { return cockroachkvs.Compare(a, b) }
+// CompareKeys is the order of the store.
+func CompareKeys(a, b []byte) int { return cockroachkvs.Compare(a, b) }

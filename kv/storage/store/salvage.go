@@ -24,13 +24,13 @@ type Hole struct{ First, Last []byte }
 
 // Within returns the part of the hole in [from, to), where to may become its Last.
 func (h Hole) Within(from, to []byte) (part Hole, ok bool) {
-	part = Hole{slices.MaxFunc([][]byte{h.First, from}, compareKeys), slices.MinFunc([][]byte{h.Last, to}, compareKeys)}
-	return part, compareKeys(h.First, to) < 0 && compareKeys(h.Last, from) >= 0
+	part = Hole{slices.MaxFunc([][]byte{h.First, from}, CompareKeys), slices.MinFunc([][]byte{h.Last, to}, CompareKeys)}
+	return part, CompareKeys(h.First, to) < 0 && CompareKeys(h.Last, from) >= 0
 }
 
 // Contains reports whether a key is in the hole.
 func (h Hole) Contains(key []byte) bool {
-	return compareKeys(h.First, key) <= 0 && compareKeys(key, h.Last) <= 0
+	return CompareKeys(h.First, key) <= 0 && CompareKeys(key, h.Last) <= 0
 }
 
 // Damaged is a store that is opened only to save its content. Its files do not change.

@@ -37,13 +37,13 @@ func (d *Damaged) replaceTable(ctx context.Context, path string) (holes []Hole, 
 	// After an excision, only some ranges of the file are in use.
 	for _, t := range slices.Concat(levels...) {
 		for _, h := range c.holes {
-			if h.Last == nil || compareKeys(h.Last, t.Largest.UserKey) > 0 {
+			if h.Last == nil || CompareKeys(h.Last, t.Largest.UserKey) > 0 {
 				h.Last = t.Largest.UserKey
 			}
-			if h.First == nil || compareKeys(h.First, t.Smallest.UserKey) < 0 {
+			if h.First == nil || CompareKeys(h.First, t.Smallest.UserKey) < 0 {
 				h.First = t.Smallest.UserKey
 			}
-			if t.BackingSSTNum.String()+".sst" == d.s.fs.PathBase(path) && compareKeys(h.First, h.Last) <= 0 {
+			if t.BackingSSTNum.String()+".sst" == d.s.fs.PathBase(path) && CompareKeys(h.First, h.Last) <= 0 {
 				holes = append(holes, h)
 			}
 		}
@@ -70,7 +70,7 @@ func (c *tableCopy) copyEntries(ctx context.Context, r *sstable.Reader) error {
 	ends, indexErr := blockEnds(ctx, r)
 	// Try each later block, until one can be read.
 	for _, end := range ends {
-		if isLoss(err) && (c.last == nil || compareKeys(end, c.last) >= 0) {
+		if isLoss(err) && (c.last == nil || CompareKeys(end, c.last) >= 0) {
 			err = c.copyRun(r, keyAfter(end))
 		}
 	}

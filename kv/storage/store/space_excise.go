@@ -82,7 +82,7 @@ func (s *Store) deletedRanges(ctx context.Context) ([]pebble.KeyRange, error) {
 			defer it.Close()
 			span, err := it.First()
 			for ; span != nil; span, err = it.Next() {
-				if r := wholePrefixes(span.Start, span.End); compareKeys(r.Start, r.End) < 0 {
+				if r := wholePrefixes(span.Start, span.End); CompareKeys(r.Start, r.End) < 0 {
 					ranges = append(ranges, r)
 				}
 			}

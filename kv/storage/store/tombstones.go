@@ -54,12 +54,12 @@ func rangeOf(t *pebble.SSTableInfo) fileRange {
 }
 
 func (r fileRange) overlaps(other fileRange) bool {
-	return compareKeys(r.first, other.last) <= 0 && compareKeys(other.first, r.last) <= 0
+	return CompareKeys(r.first, other.last) <= 0 && CompareKeys(other.first, r.last) <= 0
 }
 
 func (r fileRange) union(other fileRange) fileRange {
 	ends := [][]byte{r.first, r.last, other.first, other.last}
-	return fileRange{slices.MinFunc(ends, compareKeys), slices.MaxFunc(ends, compareKeys)}
+	return fileRange{slices.MinFunc(ends, CompareKeys), slices.MaxFunc(ends, CompareKeys)}
 }
 
 // worthCompacting returns a range whose tombstones pay for its compaction. It tries each file that is full
@@ -106,7 +106,7 @@ func compactionBytes(levels [][]pebble.SSTableInfo, r fileRange) (size uint64) {
 		}
 	}
 	for _, files := range levels[1:] {
-		i := sort.Search(len(files), func(i int) bool { return compareKeys(files[i].Largest.UserKey, wide.first) >= 0 })
+		i := sort.Search(len(files), func(i int) bool { return CompareKeys(files[i].Largest.UserKey, wide.first) >= 0 })
 		next := r
 		for ; i < len(files) && wide.overlaps(rangeOf(&files[i])); i++ {
 			// Only the files with keys of the range move on to the next level, but those move whole.
