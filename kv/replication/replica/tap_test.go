@@ -2,12 +2,12 @@ package replica
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -41,17 +41,19 @@ func TestTapKeepsWhatIsRead(t *testing.T) {
 		ts, arrival schema.Timestamp
 		writes      []mvcc.Write
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	for seed := range uint64(2000) {
+		random := rand.New(rand.NewPCG(seed, 0))
 		source, target, commits := versionsByKey{}, versionsByKey{}, make([]commit, 12)
 		for i := range commits {
 			c := &commits[i]
 			c.ts = schema.Timestamp(i + 1)
-			c.arrival = c.ts + rapid.SampledFrom([]schema.Timestamp{0, 0, 3, 5}).Draw(t, "delay")
-			for j, key := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), 1, 8).Draw(t, "keys") {
+			c.arrival = c.ts + schema.Timestamp(random.IntN(2)*random.IntN(6))
+			for j := range 1 + random.IntN(3) {
+				key := strconv.Itoa(random.IntN(3))
 				w := mvcc.Write{Shard: sh(1, 0), Kind: mvcc.Replace, Key: []byte(key), Value: []byte(strconv.Itoa(10*i + j))}
 				if source.get(key, c.ts) == "" {
 					w.Kind = mvcc.Insert
-				} else if rapid.Bool().Draw(t, "deletes") {
+				} else if random.IntN(2) == 0 {
 					w.Kind, w.Value = mvcc.Delete, nil
 				}
 				source.put(w.Key, c.ts, w.Value)
@@ -60,14 +62,14 @@ func TestTapKeepsWhatIsRead(t *testing.T) {
 		}
 		slices.SortStableFunc(commits, func(a, b commit) int { return cmp.Compare(a.arrival, b.arrival) })
 
-		x, inSnapshot := &tap{move: &Move{Shards: []schema.ShardID{sh(1, 0)}}, newest: []schema.Timestamp{0}}, rapid.IntRange(0, 8).Draw(t, "snapshot")
+		x, inSnapshot := &tap{move: &Move{Shards: []schema.ShardID{sh(1, 0)}}, newest: []schema.Timestamp{0}}, random.IntN(8)
 		var horizon schema.Timestamp
 		take := func(unapplied []commit) {
 			limit := schema.Timestamp(len(commits))
 			for _, c := range unapplied {
 				limit = min(limit, c.ts-1)
 			}
-			horizon = max(horizon, limit-min(limit, schema.Timestamp(rapid.IntRange(0, 2).Draw(t, "lag"))))
+			horizon = max(horizon, limit-min(limit, schema.Timestamp(random.IntN(3))))
 			pages, err := x.take(horizon, 64)
 			require.NoError(t, err)
 			var previous []byte
@@ -87,7 +89,7 @@ func TestTapKeepsWhatIsRead(t *testing.T) {
 					x.newest[0] = max(x.newest[0], c.ts)
 					continue
 				}
-				if x.add(&w, c.ts); rapid.IntRange(0, 7).Draw(t, "takes") == 7 {
+				if x.add(&w, c.ts); random.IntN(8) == 0 {
 					take(commits[i:])
 				}
 			}
@@ -95,8 +97,8 @@ func TestTapKeepsWhatIsRead(t *testing.T) {
 		take(nil)
 		for key := range source {
 			for at := horizon; int(at) <= len(commits); at++ {
-				require.Equal(t, source.get(key, at), target.get(key, at), "%s at %d", key, at)
+				require.Equal(t, source.get(key, at), target.get(key, at), "seed %d: key %s at %d", seed, key, at)
 			}
 		}
-	})
+	}
 }
