@@ -19,6 +19,9 @@ package txn
 //  4. For each prepare record, it asks the anchor for the transaction's Status. The anchor also
 //     confirms its leadership first, and waits if the transaction is deciding there. Readers share such
 //     a question if it is asked after their timestamps were reserved, with the highest of them as R.
+//     Nobody is asked if the transaction's attempt has a timestamp at or above R, because C is reserved
+//     later. Nor is anybody asked about a commit that this node is resolving, or that its replica of
+//     the anchor has applied.
 //
 // What the barrier then does depends on the anchor's answer:
 //

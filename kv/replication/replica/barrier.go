@@ -109,7 +109,8 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	g.m.mu.Lock()
 	var preps []*prep
 	for txn, p := range g.m.preps {
-		if matters(txn, l.prepared[txn]) {
+		// The oracle had given out the timestamp of the attempt before it gave out that of the commit.
+		if p.attemptTS < ts && matters(txn, l.prepared[txn]) {
 			preps = append(preps, p)
 		}
 	}

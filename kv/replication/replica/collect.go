@@ -33,11 +33,16 @@ func signal(c chan<- struct{}) {
 
 func (g *Group) trimAsLeader(ctx context.Context, h Horizons) (removed int, err error) {
 	return g.collected(g.m.rows.Trim(ctx, h, func() error {
-		if err := g.ReadBarrier(ctx, h.All); err != nil || !g.followed.Load() {
-			return err
+		if !g.followed.Load() {
+			return g.ReadBarrier(ctx, h.All)
 		}
 		l, err := g.current(ctx)
 		if err != nil {
+			return err
+		}
+		// The barrier need not ask a follower, because the entry below confirms the term before anything is removed.
+		vouched := &Vouched{UpTo: h.All, Terms: []GroupTerm{{Group: g.id, Term: l.term}}}
+		if err := g.ReadBarrier(WithVouched(ctx, vouched), h.All); err != nil {
 			return err
 		}
 		g.m.rows.NamePredecessors(&h, l.optionalSender(ctx, cmdPredecessors))

@@ -63,7 +63,7 @@ type leader struct {
 	// proposals holds what is in raft's hands and not applied yet.
 	proposals map[uint64]*proposal
 	// resolving holds the transactions that a caller is resolving.
-	resolving map[TxnID]chan struct{}
+	resolving map[TxnID]*resolution
 	// sharedPushes has at most one entry for each of prepared.
 	sharedPushes map[TxnID]*sharedPush
 	// resolved holds the committed transactions that need their record no more.
@@ -106,7 +106,7 @@ func (d *driver) elected(term uint64) {
 		g: g, term: term, up: make(chan struct{}), lost: make(chan struct{}),
 		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{},
 		prepared: map[TxnID]*rowlock.Owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
-		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
+		resolving: map[TxnID]*resolution{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
 		sharedPushes: map[TxnID]*sharedPush{},
 		writing:      map[TxnID][]shardUse{}, positions: map[TxnID]int{}, scheduled: map[TxnID]schema.Timestamp{},
 	}

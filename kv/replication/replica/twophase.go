@@ -233,6 +233,12 @@ func (l *leader) commitTimestamp(ctx context.Context, positions int, booked sche
 // validateTimeout bounds DecideRequest.Validate, and so the time for which it keeps readers waiting.
 const validateTimeout = 5 * time.Second
 
+// resolution is a running call of Resolve.
+type resolution struct {
+	outcome Outcome
+	ended   chan struct{}
+}
+
 // Resolve turns the prepared writes of a transaction into versions at o.TS, or
 // drops them, and drops staged chunks and reservations. It does nothing for a
 // transaction the group does not know. It returns when that is done; with millions
@@ -262,7 +268,7 @@ func (cm *Committer) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 	if busy != nil {
 		g.m.mu.Unlock()
 		select {
-		case <-busy:
+		case <-busy.ended:
 			return cm.Resolve(ctx, txn, o) // nothing is left, or the first one failed
 		case <-l.lost:
 			return ErrNotLeader
@@ -270,12 +276,12 @@ func (cm *Committer) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 			return ctx.Err()
 		}
 	}
-	busy = make(chan struct{})
+	busy = &resolution{o, make(chan struct{})}
 	l.resolving[txn] = busy
 	g.m.mu.Unlock()
 	end := func() { // with mu held
 		delete(l.resolving, txn)
-		close(busy)
+		close(busy.ended)
 	}
 	if o.Committed {
 		// A large commit is applied in several entries, so that others need not wait for all of it.
@@ -391,6 +397,23 @@ func (l *leader) sleep(ctx context.Context, d time.Duration) error {
 	return l.waitFor(ctx, over)
 }
 
+// knownOutcome returns the outcome of a PREP if this node has heard of it, and otherwise the zero value. A
+// decision never changes, so the coordinator's word or a follower's record is as good as the anchor's answer.
+func (l *leader) knownOutcome(p *prep) (o Outcome) {
+	l.g.m.mu.Lock()
+	r := l.resolving[p.txn]
+	l.g.m.mu.Unlock()
+	if r != nil {
+		return r.outcome
+	}
+	if anchor := l.g.h.Group(p.anchor); anchor != nil {
+		anchor.m.mu.Lock()
+		defer anchor.m.mu.Unlock()
+		o, _ = anchor.m.record(p.txn)
+	}
+	return o
+}
+
 // push asks the anchor of a PREP for its fate. A transaction that is decided, as
 // far as it matters at ts, is resolved here. A validator uses StatusAt, which
 // nodes of earlier releases do not have.
@@ -412,7 +435,9 @@ func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validat
 	}
 	var st Status
 	var c schema.Timestamp
-	if validating {
+	if o := l.knownOutcome(p); o.Committed {
+		st, c = StatusCommitted, o.TS
+	} else if validating {
 		st, c, err = anchor.StatusAt(ctx, p.txn, p.attemptTS, ts)
 	} else {
 		st, c, err = anchor.Status(ctx, p.txn, p.attemptTS)
