@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/internal/gotest"
@@ -34,6 +36,8 @@ const (
 	messageBuckets = 4
 	leaseLimit     = 10
 )
+
+var createSpreadMessages = strings.Replace(createMessages, ");", ") WITH (partitions = 4);", 1)
 
 // lease is one row of leaseMessages. From and Until are by the server's clock.
 type lease struct {
@@ -313,19 +317,24 @@ func TestLeaseRequests(t *testing.T) {
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
 	gateway := c.Nodes[1]
+	const dropIndex = "; DROP INDEX messages_bucket_at_idx"
 	for _, table := range []struct {
 		name, create string
 		limit        float64
 	}{
 		{"one group", createMessages, 10},
 		// The node is asked once for all its groups, but a commit in two phases takes more steps.
-		{"four groups", strings.Replace(createMessages, ");", ") WITH (partitions = 4);", 1), 12},
+		{"four groups", createSpreadMessages, 12},
 		// The scan cannot see the locks then, so the leader has to pass over the held rows.
-		{"no index", createMessages + "; DROP INDEX messages_bucket_at_idx", 14},
+		{"no index", createMessages + dropIndex, 14},
+		// No leader can choose among these rows, but each tells which of the following ones are held too.
+		{"no index in four groups", createSpreadMessages + dropIndex, 16},
 	} {
 		holder, conn := c.Nodes[0].Connect(t), gateway.Connect(t)
 		_, err := holder.Exec(t.Context(), table.create+`;
 			INSERT INTO messages (id, bucket, at, body) SELECT i, 0, now() - i * interval '1 second', '' FROM generate_series(1, 3000) i`)
+		require.NoError(t, err)
+		_, err = conn.Exec(t.Context(), "SET fasti.forward = off") // or one request would do, and the leader would work alone
 		require.NoError(t, err)
 		_, err = holder.Exec(t.Context(), "BEGIN; SELECT id FROM messages WHERE bucket = 0 ORDER BY at LIMIT 2000 FOR UPDATE")
 		require.NoError(t, err)
@@ -372,28 +381,40 @@ func TestRequestsOfWideLeases(t *testing.T) {
 	const (
 		create = "CREATE TABLE messages (id text PRIMARY KEY, tenant int NOT NULL, at timestamptz NOT NULL, version int NOT NULL DEFAULT 0)"
 		index  = "; CREATE INDEX ON messages (tenant, at)"
+		sliced = create + " WITH (time_column = 'at', max_rows = 500, due_column = 'at', due_by = 'tenant')" + index
 		insert = `INSERT INTO messages SELECT md5('%d.' || i), i %% %d, now() - interval '1 min' - random() * interval '10 min' FROM generate_series(1, 500) i`
+		update = "UPDATE messages SET at = now() + interval '5 min', version = version + 1 WHERE id IN "
+		pick   = "(SELECT id FROM messages WHERE tenant = 1 AND at <= now() ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED) RETURNING id"
+		// A forwarded lease costs its own node one request, and would hide what the others cost.
+		unforwarded = "SET fasti.forward = off"
 	)
 	for _, queue := range []struct {
-		name, create, pick      string
+		name, create, setting   string
+		lease                   []string
 		tenants, leased, groups int
 		limit                   float64
 	}{
+		{"a lease from overflowing slices", sliced, "", []string{update + pick}, 2, 100, 6, 12},
+		{"that lease, never forwarded", sliced, unforwarded, []string{update + pick}, 2, 100, 6, 12},
+		{"that lease as a DELETE", sliced, unforwarded, []string{"DELETE FROM messages WHERE id IN " + pick}, 2, 100, 6, 12},
+		// Such a statement also locks its rows for the write, and their keys, before it answers.
+		{"that lease in a transaction block", sliced, unforwarded, []string{"BEGIN", update + pick, "COMMIT"}, 2, 100, 6, 18},
+		{"a lease from eight partitions", create + " WITH (partitions = 8)" + index, unforwarded, []string{update + pick}, 2, 100, 6, 12},
 		{
-			"a lease from overflowing slices", create + " WITH (time_column = 'at', max_rows = 500, due_column = 'at', due_by = 'tenant')" + index,
-			"SELECT id FROM messages WHERE tenant = 1 AND at <= now() ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED", 2, 100, 6, 14,
-		},
-		{
-			"a fair lease over 50 tenants", create + index + "; CREATE TABLE tenants (id int PRIMARY KEY); INSERT INTO tenants SELECT generate_series(0, 49)",
-			`SELECT m.id FROM tenants t, LATERAL (SELECT id FROM messages WHERE tenant = t.id AND at <= now() ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED) m`,
+			"a fair lease over 50 tenants", create + index + "; CREATE TABLE tenants (id int PRIMARY KEY); INSERT INTO tenants SELECT generate_series(0, 49)", "",
+			[]string{update + `(SELECT m.id FROM tenants t,
+				LATERAL (SELECT id FROM messages WHERE tenant = t.id AND at <= now() ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED) m) RETURNING id`},
 			50, 50, 1, 6,
 		},
 	} {
 		conn := c.Connect(t)
-		run := func(conn *pgx.Conn, sql string) int {
-			tag, err := conn.Exec(t.Context(), sql)
-			require.NoError(t, err)
-			return int(tag.RowsAffected())
+		run := func(conn *pgx.Conn, statements ...string) (rows int) {
+			for _, sql := range statements {
+				tag, err := conn.Exec(t.Context(), sql)
+				require.NoError(t, err)
+				rows += int(tag.RowsAffected())
+			}
+			return rows
 		}
 		run(conn, queue.create)
 		for batch := range 20 {
@@ -401,22 +422,112 @@ func TestRequestsOfWideLeases(t *testing.T) {
 		}
 		run(conn, "ANALYZE")
 		require.GreaterOrEqual(t, run(conn, "SELECT DISTINCT group_id FROM fasti.shards WHERE table_name = 'messages'"), queue.groups)
+		// Background work makes requests too, and more of them on a slow machine. So the limit is for the quietest
+		// lease, and a node that has had no quiet one goes on while the messages last.
+		const measured, available = 9, 50
+		spare := available - measured*len(c.Nodes)
 		var median, fewest float64
 		for _, node := range c.Nodes {
-			client, counts, scrape := node.Connect(t), make([]float64, 9), math.Inf(1)
-			for i := range counts {
+			client, scrape := node.Connect(t), math.Inf(1)
+			run(client, queue.setting)
+			var counts []float64
+			for len(counts) < measured || spare > 0 && slices.Min(counts)-scrape > queue.limit {
 				// Reading the metrics of a queue takes a request too, which two reads in a row show.
 				earlier, before := requestsOf(t, node), requestsOf(t, node)
-				require.Equal(t, queue.leased, run(client, "UPDATE messages SET at = now() + interval '5 min', version = version + 1 WHERE id IN ("+queue.pick+") RETURNING id"))
-				counts[i], scrape = requestsOf(t, node)-before, min(scrape, before-earlier)
+				require.Equal(t, queue.leased, run(client, queue.lease...))
+				counts, scrape = append(counts, requestsOf(t, node)-before), min(scrape, before-earlier)
+				if len(counts) > measured {
+					spare--
+				}
 			}
 			slices.Sort(counts)
 			median, fewest = max(median, counts[len(counts)/2]-scrape), max(fewest, counts[0]-scrape)
 		}
 		t.Logf("%s: %.0f requests in the median, and at least %.0f", queue.name, median, fewest)
-		// Background work makes requests too, and more of them on a slow machine.
-		require.LessOrEqual(t, fewest, queue.limit, queue.name)
+		assert.LessOrEqual(t, fewest, queue.limit, queue.name)
 		run(conn, "DROP TABLE messages")
+	}
+}
+
+// Sixteen consumers on three nodes compete for the earliest messages of overflowing slices. Each message is leased
+// once, with its own columns.
+func TestCrowdOfWideLeases(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	c := fastitest.StartNodes(t, make([]fastitest.NodeSpec, 3)...)
+	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
+	const messages = 4000
+	_, err := c.Connect(t).Exec(t.Context(), strings.Replace(createMessages, ");", ") WITH (time_column = 'at', max_rows = 400);", 1)+fmt.Sprintf(`;
+		INSERT INTO messages (id, bucket, at, body) SELECT i, 0, now() - random() * interval '10 min', 'body of ' || i FROM generate_series(1, %d) i`, messages))
+	require.NoError(t, err)
+	var consumers errgroup.Group
+	var leased atomic.Int64
+	for i := range 16 {
+		conn := c.Nodes[i%len(c.Nodes)].Connect(t)
+		consumers.Go(func() error {
+			for {
+				rows, _ := conn.Query(t.Context(), strings.Replace(leaseMessages, "1 second", "1 hour", 1), 0, 50)
+				leases, err := pgx.CollectRows(rows, pgx.RowToStructByPos[lease])
+				if len(leases) == 0 || err != nil {
+					return err
+				}
+				leased.Add(int64(len(leases)))
+				for _, l := range leases {
+					if l.Version != 1 || l.Body != "body of "+l.ID {
+						return fmt.Errorf("wrong lease: %+v", l)
+					}
+				}
+			}
+		})
+	}
+	require.NoError(t, consumers.Wait())
+	require.EqualValues(t, messages, leased.Load())
+	fastitest.AwaitValue(t, c.DSN(), "SELECT count(*)::text FROM messages WHERE version = 1 AND body = 'body of ' || id", strconv.Itoa(messages))
+}
+
+// A gateway locks rows that alternate between groups. It asks once if they are free, and otherwise holds only the
+// rows before the one that it waits for. The rows that come with the locks do not hide its own writes.
+func TestLocksAcrossGroups(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	c := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"})
+	gateway := c.Nodes[1]
+	holder, conn := c.Nodes[0].Connect(t), gateway.Connect(t)
+	run := func(conn *pgx.Conn, sql string) {
+		_, err := conn.Exec(t.Context(), sql)
+		require.NoError(t, err)
+	}
+	run(holder, createSpreadMessages+`;
+		INSERT INTO messages (id, bucket, at, body) SELECT i, 0, now() - (101 - i) * interval '1 second', 'old' FROM generate_series(1, 100) i`)
+	run(conn, "SET fasti.forward = off")
+	const lockAll = "SELECT id FROM messages ORDER BY at FOR UPDATE"
+	fewest := math.Inf(1)
+	for range 8 {
+		before := requestsOf(t, gateway)
+		run(conn, lockAll)
+		fewest = min(fewest, requestsOf(t, gateway)-before)
+	}
+	assert.LessOrEqual(t, fewest, 12.0)
+
+	run(holder, "BEGIN; SELECT id FROM messages WHERE id = '60' FOR UPDATE")
+	var waiter errgroup.Group
+	waiter.Go(func() error {
+		_, err := conn.Exec(t.Context(), lockAll)
+		return err
+	})
+	fastitest.AwaitValue(t, c.Nodes[0].DSN(), "SELECT count(*)::text FROM pg_locks WHERE NOT granted", "1")
+	fastitest.AwaitValue(t, c.Nodes[0].DSN(), "SELECT count(*) || ' from ' || min(id::int) FROM (SELECT id FROM messages FOR UPDATE SKIP LOCKED) m", "40 from 61")
+	run(holder, "ROLLBACK")
+	require.NoError(t, waiter.Wait())
+
+	run(conn, "BEGIN; UPDATE messages SET body = 'new' WHERE id::int % 2 = 0")
+	leases, err := takeLeases(t.Context(), conn, 0, 100)
+	require.NoError(t, err)
+	require.Len(t, leases, 100)
+	for _, l := range leases {
+		id, err := strconv.Atoi(l.ID)
+		require.NoError(t, err)
+		require.Equal(t, []string{"new", "old"}[id%2], l.Body, id)
 	}
 }
 

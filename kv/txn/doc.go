@@ -135,6 +135,9 @@
 // takes a new snapshot if the row has changed (keylock.go). If another node leads the row, the statement
 // locks and reads it while it waits for its timestamp (keylock_ahead.go).
 //
+// In a cluster, the locks of a batch take one round trip if none has to wait (lock_gather.go), and bring
+// the columns that the statement is going to fetch (ExpectFetch).
+//
 // Commit validates every write again. A lock that was skipped (ErrTooManyLocks, large loads) can
 // therefore cause a conflict at commit, but not a lost update. A caller that depends on the locks
 // themselves checks Unlocked.

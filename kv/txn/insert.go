@@ -294,7 +294,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	if err := w.judgeEntries(ctx, cols, runs); err != nil {
 		return err
 	}
-	if err := w.lockInserted(ctx, runs); err != nil {
+	if err := w.lockInserted(ctx, own, runs); err != nil {
 		return err
 	}
 	seek, err := w.newKeyProber(ctx)
@@ -306,7 +306,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 		seek.Access = rowstore.One
 	}
 	if seek.Remote() {
-		if err := w.probeKeys(ctx, &seek, runs); err != nil {
+		if err := w.probeKeys(ctx, own, &seek, runs); err != nil {
 			return err
 		}
 	}
@@ -318,11 +318,16 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	return nil
 }
 
-// probeKeys looks up the primary keys of loaded rows at their homes.
-func (w *table) probeKeys(ctx context.Context, seek *remotescan.Prober, runs []run) error {
+// probeKeys looks up the primary keys of loaded rows at their homes, unless the transaction has written
+// them. So an update that moves its rows to another slice asks nobody.
+func (w *table) probeKeys(ctx context.Context, own *keySet, seek *remotescan.Prober, runs []run) error {
 	for _, u := range runs {
 		for _, row := range u.rows {
-			l, err := w.locateHome(ctx, u.to, w.enc.Key(int(row)))
+			key := w.enc.Key(int(row))
+			if own.has(key) {
+				continue
+			}
+			l, err := w.locateHome(ctx, u.to, key)
 			if err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/rowlock"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -91,7 +92,8 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 	w.lockedRows = true
 	sel := rows.Selection()
 	if wait == replica.SkipLocked {
-		return w.lockAvailable(ctx, locators, sel, s, held)
+		held, _, err = w.lockAvailable(ctx, locators, sel, nil, s, held)
+		return held, err
 	}
 	k := locker{w: w, wait: wait, strength: s, only: true}
 	var at located
@@ -143,9 +145,7 @@ func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector
 		}
 	}
 	if tried <= limit {
-		rows = rows[:min(limit, len(rows))]
-		held, err = w.lockAvailable(ctx, locators, rows, s, held)
-		return held, len(rows), err
+		return w.lockFirstOfGroups(ctx, locators, rows, s, limit, held)
 	}
 	if err := k.flush(ctx); err != nil {
 		return held, 0, err
@@ -158,19 +158,48 @@ func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector
 	return held, len(k.got), nil
 }
 
+// maxPeeked bounds the rows that one round of lockFirstOfGroups asks about without locking them.
+const maxPeeked = 512
+
+// lockFirstOfGroups is LockFirst for rows in several groups. No leader can choose among them, so each round asks
+// for just as many rows as are missing. In a cluster it also learns which of the following rows are taken. A worker
+// that lacks one row would otherwise need a round trip for each row that the other workers have leased meanwhile.
+func (w *table) lockFirstOfGroups(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength, limit int, held []uint16) (_ []uint16, tried int, err error) {
+	if len(rows) <= limit || !w.t.db.hasLockedRows() {
+		rows = rows[:min(limit, len(rows))]
+		held, _, err = w.lockAvailable(ctx, locators, rows, nil, s, held)
+		return held, len(rows), err
+	}
+	left, enough := rows, len(held)+limit
+	for len(left) > 0 && len(held) < enough {
+		asked := min(enough-len(held), len(left))
+		peeked := min(asked+maxPeeked, len(left))
+		var free []uint16
+		if held, free, err = w.lockAvailable(ctx, locators, left[:asked], left[asked:peeked], s, held); err != nil {
+			return held, 0, err
+		}
+		left = append(free, left[peeked:]...)
+	}
+	if len(left) == 0 {
+		return held, len(rows), nil
+	}
+	return held, slices.Index(rows, left[0]), nil
+}
+
 // lockAvailable is Lock with replica.SkipLocked. It never waits for a row, so the order of the locks
 // does not matter: each group gets one request for all its rows, and remote groups are called
-// concurrently.
-func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength, held []uint16) (_ []uint16, err error) {
+// concurrently. It also returns those of the peeked rows that may be available, without locking them.
+func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows, peeked []uint16, s replica.Strength, held []uint16) (_, free []uint16, err error) {
 	var groups []*locker
-	lockerOf := make([]*locker, len(rows)) // nil for a NULL locator
+	all := append(slices.Clip(rows), peeked...)
+	lockerOf := make([]*locker, len(all)) // nil for a row that no leader is asked about
 	var at located
-	for i, row := range rows {
+	for i, row := range all {
 		if locators.IsNull(int(row)) {
 			continue
 		}
 		if at, err = w.locateToLock(locators.Bytes(int(row)), &at); err != nil {
-			return held, err
+			return held, nil, err
 		}
 		g := slices.IndexFunc(groups, func(k *locker) bool { return k.list == at.list })
 		if g < 0 {
@@ -180,23 +209,31 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 				groups[0].got = make([]replica.Locked, 0, len(rows))
 			}
 		}
-		lockerOf[i] = groups[g]
-		if err := groups[g].add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey); err != nil {
-			return held, err
+		if i < len(rows) {
+			err = groups[g].add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey)
+		} else if !groups[g].addPeeked(&at) {
+			continue
 		}
+		if err != nil {
+			return held, nil, err
+		}
+		lockerOf[i] = groups[g]
 	}
 	if err := flushAll(ctx, groups); err != nil {
-		return held, err
+		return held, nil, err
 	}
 	for i, k := range lockerOf {
-		if k == nil || k.got[0] == replica.Held {
-			held = append(held, rows[i])
+		switch {
+		case i < len(rows) && (k == nil || k.got[0] == replica.Held):
+			held = append(held, all[i])
+		case k == nil || k.got[0] == replica.Free:
+			free = append(free, all[i])
 		}
 		if k != nil {
 			k.got = k.got[1:]
 		}
 	}
-	return held, nil
+	return held, free, nil
 }
 
 // flushAll flushes lockers of different groups. It returns when all requests have ended, even after
@@ -244,12 +281,21 @@ type locker struct {
 	limit    int  // as replica.LockRequest has it
 	list     *writebuf.Buffer
 	keys     mvcc.WriteSet
+	peeked   mvcc.WriteSet // as replica.LockRequest.Peek
 	got      []replica.Locked
+	// gathered has the keys that precede keys, unless isContended says that a wait is likely; see lock_gather.go.
+	gathered      []lockRun
+	gatheredBytes int
+	isContended   bool
 }
 
 // fits reports whether a key can join the request that is being collected.
 func (k *locker) fits(l *writebuf.Buffer, key []byte) bool {
-	return k.list == l && k.keys.Len()+writebuf.BlockRoom+len(key) <= replica.MaxInline
+	return k.list == l && k.hasRoom(key)
+}
+
+func (k *locker) hasRoom(key []byte) bool {
+	return k.gatheredBytes+k.keys.Len()+writebuf.BlockRoom+len(key) <= replica.MaxInline
 }
 
 // add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
@@ -264,8 +310,10 @@ func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.Shard
 		}
 	}
 	if !k.fits(l, key) {
-		if err := k.flush(ctx); err != nil {
-			return err
+		if !k.gather(key) {
+			if err := k.flush(ctx); err != nil {
+				return err
+			}
 		}
 		k.list = l
 	}
@@ -278,10 +326,23 @@ func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.Shard
 	return nil
 }
 
+// addPeeked adds a row that the next flush only asks about, unless the request is full. It follows all calls of add.
+func (k *locker) addPeeked(row *located) bool {
+	if k.list = row.list; k.peeked.Len()+writebuf.BlockRoom+len(row.rowKey) > replica.MaxInline {
+		return false
+	}
+	k.peeked.Begin(row.shard, k.w.t.Snapshot.readTS)
+	k.peeked.Add(mvcc.Lock, mvcc.None, row.rowKey, nil)
+	return true
+}
+
 // flush waits for the locks of what was added.
 func (k *locker) flush(ctx context.Context) error {
-	if k.keys.Len() == 0 {
+	if k.keys.Len() == 0 && k.peeked.Len() == 0 {
 		return nil
+	}
+	if len(k.gathered) > 0 {
+		return k.flushGathered(ctx)
 	}
 	if k.purpose == rowlock.ToWatch {
 		return k.endRequest(k.send(ctx))
@@ -303,6 +364,11 @@ func (db *DB) knowsLockPurposes() bool {
 	return !db.shared() || db.opts.Cluster.View().Level() >= cluster.LevelLockPurposes
 }
 
+// hasLockedRows reports whether leaders may be on other nodes, and all understand cluster.LevelLockedRows.
+func (db *DB) hasLockedRows() bool {
+	return db.shared() && db.opts.Cluster.View().Level() >= cluster.LevelLockedRows
+}
+
 func purposeOf(isWritten bool) rowlock.Purpose {
 	if isWritten {
 		return rowlock.ToWrite
@@ -319,6 +385,7 @@ type lockAnswer struct {
 	mayRetreat bool
 	// isEmptyHanded says that the request has skipped all keys.
 	isEmptyHanded bool
+	rows          remotescan.LockedRows
 }
 
 // send requests the locks of the added keys. It changes nothing of the transaction, so several
@@ -326,7 +393,8 @@ type lockAnswer struct {
 func (k *locker) send(ctx context.Context) lockAnswer {
 	t, a := k.w.t, lockAnswer{from: len(k.got)}
 	r := replica.LockRequest{
-		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.RowLocks.level, Brief: k.brief, Keys: k.keys.Bytes(),
+		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.RowLocks.level, Brief: k.brief,
+		Keys: k.keys.Bytes(), Peek: k.peeked.Bytes(),
 	}
 	if t.db.knowsLockPurposes() {
 		r.Purpose, r.DeadlockTimeout = k.purpose, t.DeadlockTimeout
@@ -335,7 +403,11 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 		r.Timeout = restartPatience
 	}
 	stepAsideFor(ctx, k.list.Group, k.wait)
-	k.got, a.term, a.err = k.list.Group.Lock(ctx, &r, k.got)
+	if g := k.list.Group; k.only && t.RowLocks.statement.prefetch.Wants(k.w.tbl) && g.Local() == nil {
+		k.got, a.term, a.rows, a.err = t.statement().remote().LockAndFetch(ctx, g, &r, k.got)
+	} else {
+		k.got, a.term, a.err = g.Lock(ctx, &r, k.got)
+	}
 	a.isEmptyHanded = a.err == nil && k.wait == replica.SkipLocked && !slices.Contains(k.got[a.from:], replica.Held)
 	return a
 }
@@ -369,7 +441,8 @@ func (k *locker) record(a lockAnswer) error {
 	if err := k.endRequest(a); err != nil {
 		return err
 	}
-	t.RowLocks.statement.spent += len(k.got) - from
+	t.RowLocks.statement.prefetch.Keep(a.rows)
+	t.RowLocks.statement.spent += len(k.got) - from - k.peeked.Count()
 	if k.wait == replica.SkipLocked {
 		return nil
 	}
@@ -439,23 +512,35 @@ func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows [
 	return !w.t.outdated, w.t.RowLocks.optional(err)
 }
 
-// lockKey locks the key of a write that somebody else's insert may want, if the
-// transaction locks early.
+// lockKey locks a removed key that somebody else's insert may want, if the transaction locks early. The
+// keys of a batch share their requests, so the lock is certain only after awaitRemovedKeys.
 func (w *table) lockKey(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, index bool, key []byte) error {
 	if !w.t.Early {
 		return nil
 	}
-	k := locker{w: w, strength: replica.Update}
-	err := k.add(ctx, l, shard, mvcc.Retract, index, key)
-	if err == nil {
-		err = k.flush(ctx)
+	if w.removedKeys == nil {
+		w.removedKeys = &locker{w: w, strength: replica.Update}
+	}
+	err := w.removedKeys.add(ctx, l, shard, mvcc.Retract, index, key)
+	if err != nil {
+		w.removedKeys = nil
 	}
 	return w.t.RowLocks.optional(err)
 }
 
+// awaitRemovedKeys takes the locks that lockKey has put off.
+func (w *table) awaitRemovedKeys(ctx context.Context) error {
+	k := w.removedKeys
+	if w.removedKeys = nil; k == nil {
+		return nil
+	}
+	return w.t.RowLocks.optional(k.flush(ctx))
+}
+
 // lockInserted locks the primary keys of rows to be inserted, if the transaction locks
-// early, so that what other transactions do with them is decided.
-func (w *table) lockInserted(ctx context.Context, runs []run) error {
+// early, so that what other transactions do with them is decided. It leaves out the keys that the
+// transaction has written before, because that write has locked them.
+func (w *table) lockInserted(ctx context.Context, own *keySet, runs []run) error {
 	k := locker{w: w, strength: replica.Update}
 	for _, u := range runs {
 		if !w.t.RowLocks.insertsLocked(len(u.rows)) {
@@ -464,6 +549,9 @@ func (w *table) lockInserted(ctx context.Context, runs []run) error {
 		shard, l := u.to.keyShard, u.to.keyList
 		for _, row := range u.rows {
 			key := w.enc.Key(int(row))
+			if own.has(key) {
+				continue
+			}
 			if w.route.KeyCheck == layout.InKeyShard {
 				h, err := w.homeOf(ctx, u.to.Place, key)
 				if err != nil {

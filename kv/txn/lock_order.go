@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/storage/indexkey"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -45,6 +46,8 @@ type statementLocks struct {
 	hasRetreated                            bool
 	// skipsConflicts says that the statement has ON CONFLICT DO NOTHING.
 	skipsConflicts bool
+	// prefetch is set by ExpectFetch.
+	prefetch *remotescan.Prefetch
 }
 
 // beginStatement tells the locks of a new statement from those of the earlier ones.
@@ -196,7 +199,7 @@ func sortByGroup(keys []orderedKey) {
 }
 
 func (w *table) lockKeys(ctx context.Context, wanted []orderedKey, s replica.Strength, wait replica.Wait) error {
-	k := locker{w: w, strength: s, wait: wait}
+	k := locker{w: w, strength: s, wait: wait, isContended: true}
 	for _, key := range wanted {
 		kind := mvcc.Lock
 		if key.home != nil {

@@ -90,6 +90,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		return err
 	}
 	w.useOld(old)
+	w.removedKeys = nil // those of a batch that has failed
 	var at located
 	for _, row := range rows.Selection() {
 		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
@@ -106,6 +107,9 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		if err := w.delete(ctx, own, &at, row); err != nil {
 			return t.fail(err)
 		}
+	}
+	if err := w.awaitRemovedKeys(ctx); err != nil {
+		return t.fail(err)
 	}
 	return t.record(tbl, schema.OpDelete, rows, nil, old)
 }
@@ -278,6 +282,7 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 	if err != nil {
 		return err
 	}
+	w.removedKeys = nil // those of a batch that has failed
 	var at, last located
 	var stay, move []uint16
 	var kept []run // where rows stay, with entries that change
@@ -325,6 +330,9 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 	if err := flush(); err != nil {
 		return err
 	}
+	if err := w.awaitRemovedKeys(ctx); err != nil {
+		return err
+	}
 	if len(kept) > 0 {
 		if err := w.judgeEntries(ctx, b.Cols, kept); err != nil {
 			return err
@@ -364,6 +372,9 @@ func (w *table) move(ctx context.Context, own *keySet, locators *vector.Vector, 
 		if err := w.delete(ctx, own, &at, row); err != nil {
 			return err
 		}
+	}
+	if err := w.awaitRemovedKeys(ctx); err != nil {
+		return err
 	}
 	return w.insert(ctx, cols, rows, ids)
 }

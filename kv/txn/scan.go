@@ -118,6 +118,14 @@ func (t *Txn) FetchSome(ctx context.Context, tbl *schema.Table, columns []int, l
 	return t.fetch(ctx, tbl, columns, locators, rows, dst, false)
 }
 
+// ExpectFetch announces that the current statement will fetch some columns of the rows that it locks in a
+// table. Leaders on other nodes then send them with the locks. It replaces an earlier announcement.
+func (t *Txn) ExpectFetch(tbl *schema.Table, columns []int) {
+	if t.db.hasLockedRows() {
+		t.RowLocks.statement.prefetch = &remotescan.Prefetch{Table: tbl, Columns: columns}
+	}
+}
+
 func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder, all bool) (int, error) {
 	w, err := t.locksRows(ctx, tbl)
 	if err != nil {

@@ -154,9 +154,7 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 	if w.tbl.MaxRows == 0 || tg.shard.ID.Index() {
 		return n, nil
 	}
-	// A small statement that is run again after a conflict leaves it to its commit to find the room,
-	// which saves a call. If that fails, the second run comes here with Early.
-	if w.unseen && !tg.overflowed && n <= statementIDs && tg.shard.State != schema.ShardFull && tg.list.Group.Local() == nil {
+	if w.leavesRoomToCommit(tg, n) {
 		return n, nil
 	}
 	for {
@@ -174,6 +172,20 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 			return 0, err
 		}
 	}
+}
+
+// statementsPerShard is how many statements like the present one must fit into a shard for it to do without
+// a reservation. About one in so many then fails to commit, because it meets the cap.
+const statementsPerShard = 1000
+
+// leavesRoomToCommit reports whether n more rows of a target go without a reservation, which saves a call. That
+// suits a small statement that is run again after a conflict. The second run has Early, and reserves.
+func (w *table) leavesRoomToCommit(tg *target, n int) bool {
+	if tg.overflowed || tg.shard.State == schema.ShardFull || tg.list.Group.Local() != nil {
+		return false
+	}
+	return w.unseen && n <= statementIDs ||
+		w.t.CallerRetries && !w.t.Early && !w.inserting && int64(n)-tg.granted <= w.tbl.MaxRows/statementsPerShard
 }
 
 func (tg *target) grant(rows int64) {
@@ -196,7 +208,7 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 		var targets []*target
 		var wanted []route.Reservation
 		for _, u := range runs {
-			if u.to.list == lists[i] && u.to.granted < int64(len(u.rows)) {
+			if u.to.list == lists[i] && u.to.granted < int64(len(u.rows)) && (w.inserting || !w.leavesRoomToCommit(u.to, len(u.rows))) {
 				targets = append(targets, u.to)
 				wanted = append(wanted, route.Reservation{Shard: u.to.shard.ID, Rows: int64(len(u.rows)) - u.to.granted})
 			}
@@ -219,6 +231,7 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 // announce, open, write.
 func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.ShardID, beside schema.GroupID) ([]schema.Shard, error) {
 	if want := db.missingShards(ids); len(want) > 0 {
+		db.states.forgetOpened(want)
 		if err := db.openShardsAhead(ctx, tbl, want); err != nil {
 			return nil, err
 		}
@@ -257,7 +270,7 @@ func (db *DB) openInGroups(ctx context.Context, shards []schema.Shard, maxRows, 
 	open := make(map[schema.GroupID][]replica.ShardOpen)
 	var fresh []schema.ShardID
 	for _, s := range shards {
-		if s.State != schema.ShardPre {
+		if s.State != schema.ShardPre || db.states.hasOpened(s.ID) {
 			continue
 		}
 		o := replica.ShardOpen{ID: s.ID, MaxRows: maxRows}
@@ -318,6 +331,23 @@ func (k *stateKeeper) set(state schema.ShardState, ids ...schema.ShardID) {
 	}
 	k.mu.Unlock()
 	background.Signal(k.wake)
+}
+
+// hasOpened reports whether this node has just opened a shard, and has yet to tell the metadata.
+func (k *stateKeeper) hasOpened(id schema.ShardID) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	_, ok := k.todo[0][id]
+	return ok
+}
+
+// forgetOpened precedes the creation of shards, because earlier ones may have had their IDs.
+func (k *stateKeeper) forgetOpened(ids []schema.ShardID) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, id := range ids {
+		delete(k.todo[0], id)
+	}
 }
 
 // flush writes what has been noted; what fails stays as it is.

@@ -42,7 +42,7 @@ func (s statement) vouched() *replica.Vouched {
 
 // remote returns the snapshot for reads in a cluster.
 func (s statement) remote() *remotescan.Statement {
-	return &remotescan.Statement{Env: &s.t.db.sites, Local: *s.local(), Coordinator: s}
+	return &remotescan.Statement{Env: &s.t.db.sites, Local: *s.local(), Coordinator: s, Prefetch: s.t.RowLocks.statement.prefetch}
 }
 
 // asksLeaders reports whether reads go to the leaders of their groups, where each passes its own barrier. Otherwise

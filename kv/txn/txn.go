@@ -263,6 +263,8 @@ type table struct {
 	removedRows bool
 	// lastUpdated is the key of a row that the transaction has locked and updated, or empty; see holdsOwnRow.
 	lastUpdated []byte
+	// removedKeys has the keys that the running Update or Delete has yet to lock, or is nil.
+	removedKeys *locker
 	// growth has, by row, how many bytes the running Update adds to a table with a MaxSize. It is empty otherwise.
 	growth []int64
 	// times covers the rows that the transaction has written.

@@ -43,6 +43,8 @@ const (
 	LevelRollupChanges = 16
 	// LevelBundles lets the calls for the groups of one node travel as one request. An earlier release lacks that request.
 	LevelBundles = 16
+	// LevelLockedRows lets the answer to a request for locks bring the rows, and say which further rows are free.
+	LevelLockedRows = 16
 	// LevelQuotas lets a table have a max_size. An earlier release would ignore and forget it.
 	LevelQuotas = 16
 	// LevelArchives lets a table have an archive. An earlier release would drop its slices without one.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 )
 
@@ -30,6 +31,11 @@ type Fetch struct {
 	seen, written int
 }
 
+// prefetcher is a Store that can read rows as it locks them; see txn.Txn.ExpectFetch.
+type prefetcher interface {
+	ExpectFetch(t *schema.Table, columns []int)
+}
+
 // NewFetch returns a Fetch over input.
 func NewFetch(input op.Operator, store Store, n *physical.Fetch) *Fetch {
 	f := &Fetch{input: input, store: store, node: n}
@@ -43,6 +49,9 @@ func NewFetch(input op.Operator, store Store, n *physical.Fetch) *Fetch {
 func (f *Fetch) Open(q *op.Context) error {
 	f.q, f.account, f.fetched = q, q.Memory.Child("fetched rows"), vector.RecycledBuilder(f.kinds...)
 	f.order, f.next, f.seen = f.order[:0], 0, 0
+	if s, ok := f.store.(prefetcher); ok {
+		s.ExpectFetch(f.node.Table, f.node.Columns)
+	}
 	return f.input.Open(q)
 }
 

@@ -53,6 +53,9 @@ type LockRequest struct {
 	// Keys is a mvcc.WriteSet of at most MaxInline bytes whose writes name the keys;
 	// only those of the kind Lock are looked up.
 	Keys []byte
+	// Peek has further keys of a request with SkipLocked and without a Limit. They are not locked. Their
+	// outcomes follow those of Keys, and tell the caller which of them are still worth a request.
+	Peek []byte
 }
 
 func (r *LockRequest) waitsBriefly() bool { return r.Timeout > 0 && r.Timeout <= BriefWait }
@@ -63,11 +66,13 @@ type Locked uint8
 // The outcomes. Held keys are locked, and the newest version is at or below the check
 // timestamp of their block, or above it: Changed, or Gone if that is a tombstone. With
 // SkipLocked only Held ones are locked, and those that the transaction had locked before.
+// A key of Peek is Free if it could have been Held.
 const (
 	Held Locked = iota
 	Changed
 	Gone
 	Skipped
+	Free
 )
 
 // Locks is the part of a group that locks rows before a commit. The locks themselves are in the type leader,

@@ -130,3 +130,25 @@ func TestHoldBackLocks(t *testing.T) {
 		require.Equal(t, 2, g.leader.locks.Kept())
 	})
 }
+
+// A request tells which of the keys that it peeks at could be locked, and locks none of them.
+func TestLockPeeks(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(0, 1)
+	for _, key := range []string{"wanted", "free", "held", "changed", "gone"} {
+		n.mustCommit(1, insert(key, "1"))
+	}
+	old := n.oracle.now()
+	n.mustCommit(1, update("changed", "2"))
+	n.mustCommit(1, remove("gone"))
+	lock := func(keys, peek []byte) []Locked {
+		got, _, err := n.g(1).Locks().Lock(ctx, &LockRequest{Txn: n.ids.Next(), Strength: Update, Wait: SkipLocked, Keys: keys, Peek: peek}, nil)
+		require.NoError(t, err)
+		return got
+	}
+	require.Equal(t, []Locked{Held}, lock(keysOf(old, "held"), nil))
+	require.Equal(t, []Locked{Held, Free, Skipped, Changed, Gone}, lock(keysOf(old, "wanted"), keysOf(old, "free", "held", "changed", "gone")))
+	require.Equal(t, []Locked{Skipped, Free}, lock(nil, keysOf(old, "wanted", "free")))
+	require.Equal(t, 2, n.g(1).leader.locks.Held())
+}

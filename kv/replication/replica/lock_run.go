@@ -42,10 +42,35 @@ func (x *lockRun) lockAll(ctx context.Context) (err error) {
 		if err == nil {
 			err = x.checkRound(x.got[from:])
 		}
-		if err != nil || isLast || x.held == x.r.Limit {
+		if err != nil {
 			return err
 		}
+		if isLast || x.held == x.r.Limit {
+			return x.peek()
+		}
 	}
+}
+
+// peek appends the outcomes of the request's Peek. It follows checkRound, whose view it uses.
+func (x *lockRun) peek() error {
+	if len(x.r.Peek) == 0 {
+		return nil
+	}
+	it := mvcc.ReadWrites(x.r.Peek)
+	for it.Next() {
+		outcome := Skipped
+		if !x.l.g.Locks().LockedByOther(x.r.Txn, x.r.Strength, it.Write.Shard, it.Write.Key) {
+			var err error
+			if outcome, err = x.outcomeOf(it); err != nil {
+				return err
+			}
+		}
+		if outcome == Held {
+			outcome = Free
+		}
+		x.got = append(x.got, outcome)
+	}
+	return it.Err()
 }
 
 // lockRound locks keys until the limit is reached, and reports whether none is left.

@@ -164,18 +164,26 @@ func ReadBasis(r *wire.Reader) *replica.Basis {
 	return &replica.Basis{Definitions: r.Int(), ShardsAt: r.Int(), Storages: wire.ReadList(r, func() schema.TableID { return ReadTableID(r) })}
 }
 
-// skipLockedWithLimit stands for replica.SkipLocked in a request whose Limit follows. Other requests
-// are encoded without a Limit.
-const skipLockedWithLimit = replica.NoWait + 1
+// These stand for replica.SkipLocked in a request whose Limit or Peek follows. Other requests are encoded
+// without them. Peek needs cluster.LevelLockedRows.
+const (
+	skipLockedWithLimit = replica.NoWait + 1 + iota
+	skipLockedWithPeek
+)
 
-func writeLock(w *wire.Writer, x *replica.LockRequest) {
+// WriteLock appends a request for locks, which must end its message.
+func WriteLock(w *wire.Writer, x *replica.LockRequest) {
 	w.Raw(x.Txn[:])
 	w.Uint(uint64(x.Session))
 	w.Uint(uint64(x.Strength))
-	if x.Limit > 0 {
+	switch {
+	case x.Limit > 0:
 		w.Uint(uint64(skipLockedWithLimit))
 		w.Len(x.Limit)
-	} else {
+	case len(x.Peek) > 0:
+		w.Uint(uint64(skipLockedWithPeek))
+		w.Bytes(x.Peek)
+	default:
 		w.Uint(uint64(x.Wait))
 	}
 	w.Int(int64(x.Timeout))
@@ -203,13 +211,32 @@ func ReadLockPurpose(r *wire.Reader) (p rowlock.Purpose, deadlockTimeout time.Du
 	return rowlock.Purpose(r.UintMax(uint64(rowlock.ToWatch))), time.Duration(r.Int())
 }
 
-func readLock(r *wire.Reader) *replica.LockRequest {
+// WriteLocked appends the answer to a request for locks.
+func WriteLocked(w *wire.Writer, got []replica.Locked, term uint64) {
+	w.Uint(term)
+	wire.WriteList(w, got, func(l replica.Locked) { w.Uint(uint64(l)) })
+}
+
+// ReadLocked reads what WriteLocked has written, and appends the outcomes to dst.
+func ReadLocked(r *wire.Reader, dst []replica.Locked) (got []replica.Locked, term uint64) {
+	term = r.Uint()
+	for range r.Len() {
+		dst = append(dst, replica.Locked(r.UintMax(uint64(replica.Free))))
+	}
+	return dst, term
+}
+
+// ReadLock reads what WriteLock has written.
+func ReadLock(r *wire.Reader) *replica.LockRequest {
 	x := &replica.LockRequest{
 		Txn: ReadTxnID(r), Session: replica.SessionID(r.Uint()),
-		Strength: replica.Strength(r.UintMax(uint64(replica.Update))), Wait: replica.Wait(r.UintMax(uint64(skipLockedWithLimit))),
+		Strength: replica.Strength(r.UintMax(uint64(replica.Update))), Wait: replica.Wait(r.UintMax(uint64(skipLockedWithPeek))),
 	}
 	if x.Wait == skipLockedWithLimit {
 		x.Wait, x.Limit = replica.SkipLocked, int(r.UintMax(replica.MaxInline))
+	}
+	if x.Wait == skipLockedWithPeek {
+		x.Wait, x.Peek = replica.SkipLocked, r.Bytes()
 	}
 	x.Timeout, x.Level, x.Apart, x.Brief, x.Keys = time.Duration(r.Int()), readUint32(r), r.Bool(), r.Bool(), r.Bytes()
 	x.Purpose, x.DeadlockTimeout = ReadLockPurpose(r)

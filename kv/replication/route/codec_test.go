@@ -29,7 +29,7 @@ func roundTrip[T any](t *testing.T, b []byte, read func(*wire.Reader) T, write f
 func decodeAll(t *testing.T, b []byte) [5]bool {
 	return [...]bool{
 		roundTrip(t, b, readWrite, func(w *wire.Writer, x replica.Write) { writeWrite(w, &x) }),
-		roundTrip(t, b, readLock, writeLock),
+		roundTrip(t, b, ReadLock, WriteLock),
 		roundTrip(t, b, readDecide, func(w *wire.Writer, x replica.DecideRequest) { writeDecide(w, &x) }),
 		roundTrip(t, b, ReadShardIDs, WriteShardIDs),
 		roundTrip(t, b, readLocators, writeLocators),
@@ -41,7 +41,7 @@ func samples() [5][]byte {
 	var w [5]wire.Writer
 	txn := replica.TxnID{1, 2, 3}
 	writeWrite(&w[0], &replica.Write{Txn: txn, Tables: []replica.TableVersion{{Table: 4, Version: 5}}})
-	writeLock(&w[1], &replica.LockRequest{Txn: txn})
+	WriteLock(&w[1], &replica.LockRequest{Txn: txn})
 	writeDecide(&w[2], &replica.DecideRequest{Txn: txn, AttemptTS: 6, Held: []replica.HeldLocks{{Group: 7, Term: 8}}})
 	WriteShardIDs(&w[3], []schema.ShardID{{Table: 9, Start: -10, Sequence: 11}})
 	writeLocators(&w[4], [][]byte{{12, 13}, {14}})

@@ -243,11 +243,8 @@ func (g *Group) Lock(ctx context.Context, r *replica.LockRequest, dst []replica.
 		}
 	}
 	got, term = dst, 0
-	err = g.Call(ctx, repeatable(methodLock), func(w *wire.Writer) { writeLock(w, r) }, func(r *wire.Reader) {
-		term = r.Uint()
-		for range r.Len() {
-			got = append(got, replica.Locked(r.UintMax(uint64(replica.Skipped))))
-		}
+	err = g.Call(ctx, repeatable(methodLock), func(w *wire.Writer) { WriteLock(w, r) }, func(r *wire.Reader) {
+		got, term = ReadLocked(r, dst)
 	})
 	return got, term, err
 }
@@ -269,7 +266,7 @@ func (g *Group) UnlockKeys(ctx context.Context, r *replica.LockRequest) error {
 	if local := g.Local(); local != nil {
 		return local.Locks().UnlockKeys(r)
 	}
-	return g.Call(ctx, once(methodUnlockKeys), func(w *wire.Writer) { writeLock(w, r) }, nil)
+	return g.Call(ctx, once(methodUnlockKeys), func(w *wire.Writer) { WriteLock(w, r) }, nil)
 }
 
 // Holds returns nil if the group's term had not ended when the call began, so that locks of that

@@ -11,15 +11,15 @@ import (
 	"github.com/dejaq/fasti/kv/storage/rowlock"
 )
 
-// A request for locks keeps its purpose and its deadlock timeout. Without them it ends with its keys, as an
+// A request for locks keeps all its fields. Without a purpose and a deadlock timeout it ends with its keys, as an
 // earlier release expects.
 func TestLockPurposeOnTheWire(t *testing.T) {
-	for _, request := range []replica.LockRequest{{}, {Purpose: rowlock.ToWatch}, {Purpose: rowlock.ToWrite, DeadlockTimeout: time.Minute}} {
+	for _, request := range []replica.LockRequest{{}, {Wait: replica.SkipLocked, Peek: []byte("peek")}, {Purpose: rowlock.ToWatch}, {Purpose: rowlock.ToWrite, DeadlockTimeout: time.Minute}} {
 		request.Keys = []byte("keys")
 		var w wire.Writer
-		writeLock(&w, &request)
+		WriteLock(&w, &request)
 		r := wire.NewReader(w.B)
-		require.Equal(t, &request, readLock(r))
+		require.Equal(t, &request, ReadLock(r))
 		require.NoError(t, r.Done())
 		require.Equal(t, request.Purpose == rowlock.ToHold, string(w.B[len(w.B)-4:]) == "keys")
 	}

@@ -153,13 +153,12 @@ func serveReserve(_ context.Context, g *replica.Group, in *wire.Reader, out *wir
 }
 
 func serveLock(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
-	r := readLock(in)
+	r := ReadLock(in)
 	if err := in.Done(); err != nil {
 		return err
 	}
 	got, term, err := g.Locks().Lock(ctx, r, nil)
-	out.Uint(term)
-	wire.WriteList(out, got, func(l replica.Locked) { out.Uint(uint64(l)) })
+	WriteLocked(out, got, term)
 	return err
 }
 
@@ -173,7 +172,7 @@ func serveUnlock(_ context.Context, g *replica.Group, in *wire.Reader, _ *wire.W
 }
 
 func serveUnlockKeys(_ context.Context, g *replica.Group, in *wire.Reader, _ *wire.Writer) error {
-	r := readLock(in)
+	r := ReadLock(in)
 	if err := in.Done(); err != nil {
 		return err
 	}

@@ -2,12 +2,13 @@
 // other nodes. A node in that second role is called a site.
 //
 // A Statement is the coordinator's side. It plans where a scan has to read (plan.go), and leaves the
-// scan to package localscan if this node leads all of its groups. There are four kinds of request:
+// scan to package localscan if this node leads all of its groups. There are five kinds of request:
 //
-//	site.scan       streams the rows of a Spec, or their locators   scan.go, serve.go
-//	site.fetch      returns the rows of a list of locators          fetch.go
-//	site.probe      returns the newest versions of store keys       probe.go
-//	site.lock-row   locks a row and returns its newest version      lock.go
+//	site.scan         streams the rows of a Spec, or their locators   scan.go, serve.go
+//	site.fetch        returns the rows of a list of locators          fetch.go
+//	site.lock-fetch   locks rows and fetches them                     prefetch.go
+//	site.probe        returns the newest versions of store keys       probe.go
+//	site.lock-row     locks a row and returns its newest version      lock.go
 //
 // All but the last have a read.Point. A scan also brings the transaction's uncommitted writes. The site
 // makes a Visit of them, which can do nothing but scan. Statement.AtSites lets the executor run parts

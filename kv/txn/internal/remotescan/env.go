@@ -51,6 +51,7 @@ func (e *Env) Serve() []func() {
 		e.Router.Handle(Method(methodProbe), e.serveProbe),
 		e.Router.Handle(Method(methodFetch), e.serveFetch),
 		e.Router.Handle(lockRowMethod, e.serveLockRow),
+		e.Router.Handle(lockFetchMethod, e.serveLockFetch),
 		e.Router.Mux().HandleStream(methodScan, e.ServeScan),
 	}
 }

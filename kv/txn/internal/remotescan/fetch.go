@@ -23,6 +23,9 @@ func (st *Statement) Fetch(ctx context.Context, tbl *schema.Table, columns []int
 	if err != nil {
 		return 0, err
 	}
+	if st.Prefetch.serves(f) {
+		f.prefetch = st.Prefetch
+	}
 	list := make([][]byte, len(sel))
 	for i, row := range sel {
 		list[i] = locators.Bytes(int(row))
@@ -49,6 +52,8 @@ type rowFetcher struct {
 	table   *schema.Table
 	columns []int
 	own     writebuf.Views
+	// prefetch is nil for a Reader, because it changes.
+	prefetch *Prefetch
 }
 
 func (st *Statement) newRowFetcher(ctx context.Context, tbl *schema.Table, columns []int) (*rowFetcher, error) {
@@ -145,42 +150,14 @@ func (f *rowFetcher) fetchGroup(ctx context.Context, part *groupFetch) error {
 	for bytes := 0; asked < len(part.own) && bytes < mvcc.MorselBytes; asked++ {
 		bytes += len(part.own[asked].Value)
 	}
-	kinds, locators, own := read.KindsOf(f.table, f.columns), part.locators[:asked], part.own[:asked]
-	err := f.env.AtLeader(ctx, part.id, methodFetch, func(g *replica.Group) (err error) {
-		part.rows = vector.NewBuilder(kinds...)
-		part.exists, err = f.fetchHere(ctx, g, locators, own, part.rows.Append)
-		return err
-	}, func(w *wire.Writer) {
-		f.point.Write(w)
-		route.WriteTable(w, f.table)
-		writeColumns(w, f.columns)
-		wire.WriteList(w, locators, w.Bytes)
-		for _, v := range own {
-			w.Bool(v.Found)
-			w.Bytes(v.Value)
-		}
-	}, func(r *wire.Reader) {
-		part.rows = vector.NewBuilder(kinds...)
-		for decoder := vector.NewBlockDecoder(kinds...); r.Bool(); {
-			b, err := decoder.Decode(r.Bytes())
-			if err == nil {
-				err = part.rows.Append(b)
-			}
-			if err != nil {
-				r.Fail(err.Error())
-			}
-		}
-		expected := 0
-		part.exists = nil
-		for _, exists := range r.Rest() {
-			if part.exists = append(part.exists, exists != 0); exists != 0 {
-				expected++
-			}
-		}
-		if expected != part.rows.Len() || len(part.exists) == 0 || len(part.exists) > asked {
-			r.Fail("wrong number of rows")
-		}
-	})
+	var err error
+	isAnswered := false
+	if f.prefetch != nil {
+		isAnswered, err = f.prefetch.answer(part, asked)
+	}
+	if !isAnswered && err == nil {
+		err = f.askLeader(ctx, part, asked)
+	}
 	if err != nil {
 		part.exists = nil
 		return err
@@ -190,13 +167,42 @@ func (f *rowFetcher) fetchGroup(ctx context.Context, part *groupFetch) error {
 	return nil
 }
 
+// askLeader sets the answer for some of the first count locators of a group.
+func (f *rowFetcher) askLeader(ctx context.Context, part *groupFetch, count int) error {
+	locators, own := part.locators[:count], part.own[:count]
+	return f.env.AtLeader(ctx, part.id, methodFetch, func(g *replica.Group) (err error) {
+		part.rows = vector.NewBuilder(read.KindsOf(f.table, f.columns)...)
+		part.exists, err = f.fetchHere(ctx, g, locators, own, part.rows.Append)
+		return err
+	}, func(w *wire.Writer) {
+		f.write(w)
+		wire.WriteList(w, locators, w.Bytes)
+		for _, v := range own {
+			w.Bool(v.Found)
+			w.Bytes(v.Value)
+		}
+	}, func(r *wire.Reader) { part.rows, part.exists = f.readRows(r, count) })
+}
+
+// write appends what a site needs in order to fetch for f.
+func (f *rowFetcher) write(w *wire.Writer) {
+	f.point.Write(w)
+	route.WriteTable(w, f.table)
+	writeColumns(w, f.columns)
+}
+
+// readFetcher reads what rowFetcher.write has written.
+func (e *Env) readFetcher(in *wire.Reader) rowFetcher {
+	f := rowFetcher{env: e, point: read.DecodePoint(in), table: route.ReadTable(in)}
+	if in.Err() == nil {
+		f.columns = readColumns(in, f.table)
+	}
+	return f
+}
+
 func (e *Env) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
 	defer e.SurvivePanic(&err)
-	f := rowFetcher{env: e, point: read.DecodePoint(in), table: route.ReadTable(in)}
-	if err := in.Err(); err != nil {
-		return err
-	}
-	f.columns = readColumns(in, f.table)
+	f := e.readFetcher(in)
 	locators := readStoreKeys(in, g.ID())
 	own := make([]writebuf.Version, len(locators))
 	for i := range own {
@@ -205,6 +211,11 @@ func (e *Env) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader,
 	if err := in.Done(); err != nil {
 		return err
 	}
+	return f.writeRows(ctx, g, locators, own, out)
+}
+
+// writeRows ends an answer with the result of fetchHere.
+func (f *rowFetcher) writeRows(ctx context.Context, g *replica.Group, locators [][]byte, own []writebuf.Version, out *wire.Writer) (err error) {
 	var encoder vector.BlockEncoder
 	var exists []bool
 	if len(locators) > 0 {
@@ -222,6 +233,31 @@ func (e *Env) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader,
 		out.Bool(e)
 	}
 	return nil
+}
+
+// readRows reads what writeRows has written for a number of locators.
+func (f *rowFetcher) readRows(r *wire.Reader, asked int) (rows *vector.Builder, exists []bool) {
+	kinds := read.KindsOf(f.table, f.columns)
+	rows = vector.NewBuilder(kinds...)
+	for decoder := vector.NewBlockDecoder(kinds...); r.Bool(); {
+		b, err := decoder.Decode(r.Bytes())
+		if err == nil {
+			err = rows.Append(b)
+		}
+		if err != nil {
+			r.Fail(err.Error())
+		}
+	}
+	expected := 0
+	for _, e := range r.Rest() {
+		if exists = append(exists, e != 0); e != 0 {
+			expected++
+		}
+	}
+	if expected != rows.Len() || len(exists) < min(asked, 1) || len(exists) > asked {
+		r.Fail("wrong number of rows")
+	}
+	return rows, exists
 }
 
 // fetchHere looks up the first locators, as many as fill one morsel, and reports for each whether

@@ -19,6 +19,8 @@ type Statement struct {
 	Env         *Env
 	Local       localscan.Snapshot
 	Coordinator Coordinator
+	// Prefetch is nil unless the statement is going to fetch rows that it locks.
+	Prefetch *Prefetch
 }
 
 // Coordinator is what remote reads need of the transaction.
