@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -21,6 +22,8 @@ import (
 const (
 	// BundleSuffix turns the name of a method into that of a bundle of its calls.
 	BundleSuffix = ".bundle"
+	// methodMixed has bundles whose calls each begin with the name of their method.
+	methodMixed = "group.mixed"
 	// maxConcurrent bounds the groups that ForEach works on at a time.
 	maxConcurrent = 64
 	// maxBundled bounds the calls of a bundle, so that their answers fit into wire.MaxMessage.
@@ -173,9 +176,6 @@ func (b *bundle) gather(ctx context.Context) {
 			if free--; c == nil {
 				continue
 			}
-			if len(waiting) > 0 && c.method != waiting[0].method {
-				flush()
-			}
 			waiting = append(waiting, c)
 			timer.Reset(gatherFor)
 		case <-timer.C:
@@ -187,7 +187,7 @@ func (b *bundle) gather(ctx context.Context) {
 	}
 }
 
-// send makes some calls of one method in one request. If that request fails, each of them does.
+// send makes some calls in one request. If that request fails, each of them does.
 func (b *bundle) send(ctx context.Context, calls []*bundledCall) {
 	if c := calls[0]; len(calls) == 1 {
 		response, err := b.network.Call(ctx, b.node, c.method, c.request)
@@ -195,8 +195,21 @@ func (b *bundle) send(ctx context.Context, calls []*bundledCall) {
 		return
 	}
 	var request wire.Writer
-	wire.WriteList(&request, calls, func(c *bundledCall) { request.Bytes(c.request) })
-	response, err := b.network.Call(ctx, b.node, calls[0].method+BundleSuffix, request.B)
+	method := calls[0].method
+	if slices.ContainsFunc(calls, func(c *bundledCall) bool { return c.method != method }) {
+		method = methodMixed
+	}
+	wire.WriteList(&request, calls, func(c *bundledCall) {
+		var named wire.Writer
+		if method != methodMixed {
+			named.B = c.request
+		} else {
+			named.String(c.method)
+			named.Raw(c.request)
+		}
+		request.Bytes(named.B)
+	})
+	response, err := b.network.Call(ctx, b.node, method+BundleSuffix, request.B)
 	var results []callResult
 	if err == nil {
 		results, err = readResults(response, len(calls))
@@ -208,6 +221,16 @@ func (b *bundle) send(ctx context.Context, calls []*bundledCall) {
 			c.answer <- results[i]
 		}
 	}
+}
+
+// serveNamed serves one call of a bundle of methodMixed.
+func (r *Router) serveNamed(ctx context.Context, message []byte) ([]byte, error) {
+	in := wire.NewReader(message)
+	serve, _ := r.handlers.Load(in.String())
+	if h, ok := serve.(wire.Handler); ok {
+		return h(ctx, in.Rest())
+	}
+	return nil, Errors().Encode(replica.ErrNotLeader) // this node is starting or stopping
 }
 
 // serveBundle returns the handler for bundles of the calls that h serves.

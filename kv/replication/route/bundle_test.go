@@ -17,7 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-const methodEcho = "test.echo"
+const methodEcho, methodOtherEcho = "test.echo", "test.other-echo"
 
 // leaders is a network whose nodes 2 and 3 lead the groups 1 to 3 and 4 to 6. The caller's node has no replica.
 type leaders struct {
@@ -74,6 +74,10 @@ func (l *leaders) newNode(self schema.NodeID) *wire.Mux {
 	}
 	mux.Handle(methodEcho, echo)
 	mux.Handle(methodEcho+BundleSuffix, serveBundle(echo))
+	var router Router
+	router.handlers.Store(methodEcho, wire.Handler(echo))
+	router.handlers.Store(methodOtherEcho, wire.Handler(echo))
+	mux.Handle(methodMixed+BundleSuffix, serveBundle(router.serveNamed))
 	mux.Handle(methodLeader, func(_ context.Context, request []byte) ([]byte, error) {
 		var w wire.Writer
 		current := l.leaderOf(ReadGroupID(wire.NewReader(request)))
@@ -199,6 +203,18 @@ func TestBundles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, newLeaders(t, true)) }) })
 	}
+}
+
+// Calls of different methods share a bundle too.
+func TestMixedBundles(t *testing.T) {
+	l := newLeaders(t, true)
+	require.NoError(t, ForEach(t.Context(), l.groups, func(ctx context.Context, i int) error {
+		if i == 1 {
+			return l.echo(ctx, i, once(methodOtherEcho), 0)
+		}
+		return l.echo(ctx, i, once(methodEcho), 0)
+	}))
+	require.Equal(t, map[string]int{methodMixed + BundleSuffix: 1, methodEcho + BundleSuffix: 1}, l.sent)
 }
 
 // Beside an earlier release, each call travels alone.

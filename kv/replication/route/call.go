@@ -54,7 +54,9 @@ func (r *Router) Handle(m Method, h Handler) (remove func()) {
 		return response.B, nil
 	}
 	removeSingle, removeBundle := r.opts.Mux.Handle(m.Name, serve), r.opts.Mux.Handle(m.Name+BundleSuffix, serveBundle(serve))
+	r.handlers.Store(m.Name, wire.Handler(serve))
 	return func() {
+		r.handlers.Delete(m.Name)
 		removeSingle()
 		removeBundle()
 	}

@@ -15,7 +15,8 @@
 // # Bundles
 //
 // ForEach runs one step, such as a prepare, in several groups. The calls for the groups of one node
-// then travel as one request. Each call still has its own outcome, and is repeated by itself.
+// then travel as one request, whatever their methods. Each call still has its own outcome, and is repeated
+// by itself.
 //
 // # Outcomes
 //

@@ -45,6 +45,8 @@ type Router struct {
 	network wire.Network // reaches this node too
 	groups  sync.Map     // schema.GroupID → *Group
 	remove  []func()     // of the handlers in opts.Mux
+	// handlers maps the name of each Method to its wire.Handler.
+	handlers sync.Map
 	// deciding maps a replica.TxnID to its *replica.DecideRequest while the anchor may call back.
 	deciding sync.Map
 }

@@ -12,6 +12,7 @@ import (
 func (r *Router) serve() {
 	r.remove = []func(){
 		r.opts.Mux.Handle(methodLeader, r.serveLeader),
+		r.opts.Mux.Handle(methodMixed+BundleSuffix, serveBundle(r.serveNamed)),
 		r.Handle(once(methodCommit), serveCommit),
 		r.Handle(once(methodCommitOn), serveCommitOnBasis),
 		r.Handle(once(methodCommitReferring), serveCommitReferring),
