@@ -277,9 +277,11 @@ type DB struct {
 
 	spareTables sync.Pool // of *table
 
-	resolver  resolver
-	states    stateKeeper
-	lookahead lookahead.Predictor
+	resolver resolver
+	states   stateKeeper
+	// destinations lets leases predict where their rows go.
+	destinations destinations
+	lookahead    lookahead.Predictor
 
 	exports  exports
 	xids     xids

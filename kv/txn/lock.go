@@ -219,7 +219,7 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 		}
 		lockerOf[i] = groups[g]
 	}
-	if err := flushAll(ctx, groups); err != nil {
+	if err := flushAll(ctx, groups, w.predictRoom(len(rows))); err != nil {
 		return held, nil, err
 	}
 	for i, k := range lockerOf {
@@ -237,8 +237,9 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 }
 
 // flushAll flushes lockers of different groups. It returns when all requests have ended, even after
-// an error, so that no request can arrive after the transaction's unlock.
-func flushAll(ctx context.Context, groups []*locker) (err error) {
+// an error, so that no request can arrive after the transaction's unlock. room, unless nil, travels
+// with the requests for other nodes.
+func flushAll(ctx context.Context, groups []*locker, room *roomAhead) (err error) {
 	var local, remote []*locker
 	var remoteGroups []*route.Group
 	for _, k := range groups {
@@ -258,9 +259,16 @@ func flushAll(ctx context.Context, groups []*locker) (err error) {
 	if len(remote) == 0 {
 		return nil
 	}
+	if room != nil {
+		remoteGroups = append(remoteGroups, room.list.Group)
+	}
 	answers := make([]lockAnswer, len(remote))
 	_ = route.ForEach(ctx, remoteGroups, func(ctx context.Context, i int) error {
-		answers[i] = remote[i].send(ctx)
+		if i < len(remote) {
+			answers[i] = remote[i].send(ctx)
+		} else {
+			room.reserve(ctx, remote[0].w.t)
+		}
 		return nil
 	})
 	for i, k := range remote {

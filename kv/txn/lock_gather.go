@@ -71,7 +71,7 @@ func (k *locker) lockAtOnce(ctx context.Context, runs []lockRun) (isDone bool, e
 		}
 		groups[i].keys.Append(&r.keys)
 	}
-	err = flushAll(ctx, groups)
+	err = flushAll(ctx, groups, nil)
 	if _, isLocked := errors.AsType[*LockedError](err); !isLocked {
 		return true, err
 	}

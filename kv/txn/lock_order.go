@@ -48,6 +48,8 @@ type statementLocks struct {
 	skipsConflicts bool
 	// prefetch is set by ExpectFetch.
 	prefetch *remotescan.Prefetch
+	// room is set by predictRoom.
+	room *roomAhead
 }
 
 // beginStatement tells the locks of a new statement from those of the earlier ones.

@@ -157,6 +157,7 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 	if w.leavesRoomToCommit(tg, n) {
 		return n, nil
 	}
+	w.useRoomAhead(tg)
 	for {
 		if tg.granted < int64(n) {
 			wanted := []route.Reservation{{Shard: tg.shard.ID, Rows: int64(n) - tg.granted}}
@@ -172,20 +173,6 @@ func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 			return 0, err
 		}
 	}
-}
-
-// statementsPerShard is how many statements like the present one must fit into a shard for it to do without
-// a reservation. About one in so many then fails to commit, because it meets the cap.
-const statementsPerShard = 1000
-
-// leavesRoomToCommit reports whether n more rows of a target go without a reservation, which saves a call. That
-// suits a small statement that is run again after a conflict. The second run has Early, and reserves.
-func (w *table) leavesRoomToCommit(tg *target, n int) bool {
-	if tg.overflowed || tg.shard.State == schema.ShardFull || tg.list.Group.Local() != nil {
-		return false
-	}
-	return w.unseen && n <= statementIDs ||
-		w.t.CallerRetries && !w.t.Early && !w.inserting && int64(n)-tg.granted <= w.tbl.MaxRows/statementsPerShard
 }
 
 func (tg *target) grant(rows int64) {
@@ -208,7 +195,10 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 		var targets []*target
 		var wanted []route.Reservation
 		for _, u := range runs {
-			if u.to.list == lists[i] && u.to.granted < int64(len(u.rows)) && (w.inserting || !w.leavesRoomToCommit(u.to, len(u.rows))) {
+			if u.to.list != lists[i] || !w.inserting && w.leavesRoomToCommit(u.to, len(u.rows)) {
+				continue
+			}
+			if w.useRoomAhead(u.to); u.to.granted < int64(len(u.rows)) {
 				targets = append(targets, u.to)
 				wanted = append(wanted, route.Reservation{Shard: u.to.shard.ID, Rows: int64(len(u.rows)) - u.to.granted})
 			}
