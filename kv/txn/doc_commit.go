@@ -6,7 +6,7 @@ package txn
 // # Concurrent and large commits
 //
 // Transactions that reach step 4 of a one-phase commit together share one call to the oracle and
-// one log entry. A busy replicated group waits up to 2 ms for more (replica/commit_delay.go), and
+// one log entry. A busy group waits up to 2 ms for more (replica/commit_delay.go), and
 // sends its slower follower several entries at once (replica/spare.go). Rows with generated row IDs
 // cannot conflict, so they need no locks or validation.
 //

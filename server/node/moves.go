@@ -8,7 +8,6 @@ import (
 	"github.com/dejaq/fasti/kv/cluster/move"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/service/rollup"
-	"github.com/dejaq/fasti/server/service/vitals"
 )
 
 // startMover lets a coordinator take part in moves of shards, and drive them while its node is the manager.
@@ -16,7 +15,7 @@ func (n *Node) startMover(c *coordinator) {
 	log := n.log.With(slog.String("component", "move"))
 	mover := move.New(move.Options{
 		Cluster: n.cluster, Table: c.catalog.Stored, Router: n.routing.router, Oracle: n.routing.oracle, DB: c.db,
-		Coordinator: c.registration.Coordinator, Logger: log, Counters: &n.counters.Moves, Data: n.data, ProcessorTime: vitals.ProcessorTime,
+		Coordinator: c.registration.Coordinator, Logger: log, Counters: &n.counters.Moves, Data: n.data, ProcessorTime: admission.ProcessorTime,
 		IsAggregated: func(t *schema.Table) bool { return rollup.Follows(c.catalog.View(), t) },
 	})
 	c.onClose(func(context.Context) error { mover.Close(); return nil })

@@ -37,6 +37,7 @@ type Controller struct {
 	statements slots
 	leases     [leaseSets]slots
 	impatience impatience
+	load       load
 
 	mu      sync.Mutex
 	share   share
@@ -55,6 +56,7 @@ func New(cores int) *Controller {
 		metrics.Read(samples)
 		return max(0, int(samples[0].Value.Uint64()+samples[1].Value.Uint64())-1)
 	}}
+	c.load.processorTime = ProcessorTime
 	c.statements = slots{controller: c, limit: cores + spareSlots, lasts: slotLasts, fillsIdleCores: true}
 	for i := range c.leases {
 		c.leases[i] = slots{controller: c, limit: leasesPerSlot * (cores + spareSlots), lasts: leaseSlotLasts}

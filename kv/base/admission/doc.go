@@ -12,7 +12,7 @@
 // waiter, in turns with all others, each in the order of arrival. While clients abandon their waiting
 // statements, the newest goes first instead (slots.go), and logins are paced (impatience.go).
 //
-// A queue for slots shows that the cores are busy, so commits gather in fewer log entries meanwhile (Backlog).
+// While short statements saturate the cores, commits gather in fewer log entries (Controller.Saturation).
 //
 // In a cluster, a statement with SKIP LOCKED also needs a slot of a second set, which it keeps while it waits
 // for other nodes (Task.AdmitLease).

@@ -61,9 +61,6 @@ type slots struct {
 	wasRare bool // the last waiter from a lower lane came from rareLane
 	polling bool // a call of poll is scheduled
 	stats   SlotStats
-	// dequeued is stats.Waits for readers without the mutex, and watches wait for its values.
-	dequeued atomic.Int64
-	watches  []backlogWatch
 }
 
 // waitForSlot returns when a claim has a slot, or with the cause if ctx ends first.
@@ -203,7 +200,6 @@ func (s *slots) dequeue(from lane, i int, now time.Duration) *slotClaim {
 	w.isQueued.Store(false)
 	s.stats.Waiting--
 	s.stats.Waits++
-	s.countDequeued()
 	s.stats.Waited += now - w.since
 	return w
 }

@@ -64,7 +64,7 @@ type commitRequest struct {
 	oracleTerm uint64
 
 	began time.Time
-	// held is the time.Duration for which commitDelay has kept the request behind a backlog.
+	// held is the time.Duration for which commitDelay has kept the request of a sole voter.
 	held atomic.Int64
 }
 
@@ -182,7 +182,8 @@ func (cm *Committer) landed() {
 	case cm.inflight > 0:
 	case g.sole.Load():
 		lockWaits := g.h.rowWaits.begun.Load() + g.h.advisoryWaits.begun.Load()
-		cm.delay.beginBehindBacklog(len(cm.waiting), g.h.opts.Admission, lockWaits, cm.wake)
+		queued, isSaturated := g.h.opts.Admission.Saturation()
+		cm.delay.beginAsSoleVoter(len(cm.waiting), queued, isSaturated, lockWaits, cm.wake)
 	default:
 		cm.delay.begin(len(cm.waiting), cm.wake)
 	}
@@ -288,7 +289,9 @@ func (cm *Committer) takeCommits() (batch []*commitRequest) {
 	for _, c := range batch {
 		// The oracle is asked next. From now on only readers up to c.d.above may pass without waiting.
 		c.d.queued, c.d.above = false, schema.Timestamp(cm.g.h.commits.stamped.Load())
-		c.held.Store(int64(cm.delay.heldBehindBacklog(c.began)))
+		if cm.g.sole.Load() {
+			c.held.Store(int64(cm.delay.held(c.began)))
+		}
 	}
 	rest := copy(cm.waiting, cm.waiting[n:])
 	clear(cm.waiting[rest:])

@@ -1,9 +1,8 @@
 package replica
 
 import (
+	"math"
 	"time"
-
-	"github.com/dejaq/fasti/kv/base/admission"
 )
 
 const (
@@ -11,37 +10,34 @@ const (
 	minDelayClients = 4
 	// maxCommitDelay bounds a delay, however slow the disks and the network are.
 	maxCommitDelay = 2 * time.Millisecond
-	// When maxMisses more delays have run out than have succeeded, the next pausedEntries get none.
+	// When maxMisses more delays have failed than have succeeded, the next pausedEntries get none.
 	maxMisses, pausedEntries = 8, 256
 	// contendedEntries is how many entries of a sole voter get no delay after a wait for a lock has begun.
 	contendedEntries = 8
+	// The estimate of the clients shrinks by these factors with each entry, and with each delay that runs out.
+	clientsDecay, clientsCut = 255.0 / 256, 3.0 / 4
 )
 
 // commitDelay lets the clients of a busy group share fewer log entries, like PostgreSQL's commit_delay
-// but without a setting. A replicated entry costs a timestamp, four messages and three syncs.
-//
-// If the next entry left as soon as the last one is applied, the clients that have just been answered
-// would narrowly miss it, and wait for two entries each. So it waits until most clients are back, but at
-// most for the time of two entries. Clients that do not come back that soon switch the delay off.
-//
-// An entry of a sole voter costs only one sync, which is not worth an idle core. So that entry waits only
-// for the statements that are queueing for a core anyway (beginBehindBacklog).
+// but without a setting. An entry waits for a part of the group's clients. Clients that do not come back
+// soon enough switch the delay off.
 //
 // The group's mutex guards all fields.
 type commitDelay struct {
 	// size and began describe the newest entry.
 	size  int
 	began time.Time
-	// wanted is the number of commits that end the current delay before until. It is 0 without a delay.
-	wanted int
-	until  time.Time
-	timer  *time.Timer
-	// If isBehindBacklog is set, the delay also ends when backlog has been served.
-	isBehindBacklog bool
-	backlog         admission.Backlog
+	// clients estimates how many clients commit again as soon as they have their answer. It is the recent peak of
+	// the concurrent commits, because at most moments some of those clients are between two commits.
+	clients float64
+	// wanted is the number of commits that end the current delay, which lasts from since to until at most. It is 0
+	// without a delay.
+	wanted       int
+	since, until time.Time
+	timer        *time.Timer
 	// enough is the size of an entry for which the delay has paid.
 	enough int
-	// lockWaits is the last argument of that name to beginBehindBacklog.
+	// lockWaits is the last argument of that name to beginAsSoleVoter.
 	lockWaits int64
 
 	misses, paused int
@@ -49,13 +45,15 @@ type commitDelay struct {
 
 // holds reports whether so many commits should wait for more.
 func (d *commitDelay) holds(waiting int) bool {
-	return waiting < d.wanted && (!d.isBehindBacklog || !d.backlog.IsServed()) && time.Now().Before(d.until)
+	return waiting < d.wanted && time.Now().Before(d.until)
 }
 
 // noteEntry ends the delay, because an entry with so many commits begins.
 func (d *commitDelay) noteEntry(size int) {
 	if d.wanted > 0 {
-		d.timer.Stop()
+		if d.timer.Stop(); size < d.wanted {
+			d.clients *= clientsCut
+		}
 		if size >= d.enough {
 			d.misses = max(0, d.misses-1)
 		} else if d.misses++; d.misses == maxMisses {
@@ -65,51 +63,62 @@ func (d *commitDelay) noteEntry(size int) {
 	d.size, d.began, d.wanted = size, time.Now(), 0
 }
 
-// begin may start a delay when no entry is in flight any more. wake is called if the delay runs out.
-func (d *commitDelay) begin(waiting int, wake func()) {
-	// Among many clients one is always late, and waiting for it would leave the processors idle.
-	clients := d.size + waiting
-	wanted := min(clients-clients/16, commitsPerEntry)
-	if d.paused = max(0, d.paused-1); d.paused > 0 || clients < minDelayClients || waiting >= wanted {
-		return
-	}
-	d.isBehindBacklog, d.enough = false, wanted
-	d.hold(wanted, min(2*time.Since(d.began), maxCommitDelay), wake)
+// mayBegin notes how many clients are present when an entry has landed, and reports whether the next may be delayed.
+func (d *commitDelay) mayBegin(present int) bool {
+	d.clients, d.paused = max(d.clients*clientsDecay, float64(present)), max(0, d.paused-1)
+	return d.paused == 0 && d.clients >= minDelayClients
 }
 
-// beginBehindBacklog is begin for a sole voter. lockWaits counts the node's waits for locks so far.
+// begin may start a delay when no entry is in flight any more. wake is called if the delay runs out.
 //
-// On a fast disk, an entry leaves with the first two or three commits, and its sync and its hand-overs between
-// goroutines take a third of the processors' time. When statements queue for a core, that time is missing for
-// them. So the entry waits until those statements have begun to run. The delay is thus no longer than the
-// queue, and the cores never run out of work because of it.
-func (d *commitDelay) beginBehindBacklog(waiting int, cores *admission.Controller, lockWaits int64, wake func()) {
+// A replicated entry costs a timestamp, four messages and three syncs. If the next one left as soon as the last is
+// applied, the clients that have just been answered would narrowly miss it, and wait for two entries each. So it
+// waits until most clients are back, but at most for the time of two entries.
+func (d *commitDelay) begin(waiting int, wake func()) {
+	present := d.size + waiting
+	if !d.mayBegin(present) {
+		return
+	}
+	// Among many clients one is always late, and waiting for it would leave the processors idle.
+	d.enough = min(present-present/16, commitsPerEntry)
+	d.hold(waiting, max(d.enough, d.partOfClients(0.75)), min(2*time.Since(d.began), maxCommitDelay), wake)
+}
+
+// beginAsSoleVoter is begin for a group without followers. queued and isSaturated are the results of
+// admission.Controller.Saturation, and lockWaits counts the node's waits for locks so far.
+//
+// Such an entry costs only one sync, which is not worth an idle core. But on a fast disk it leaves with the first
+// three or four commits, and its sync and its hand-overs between goroutines take a quarter of the processors' time.
+// So while the cores are saturated, it waits for half of the clients. The other half keeps the cores busy during the sync.
+func (d *commitDelay) beginAsSoleVoter(waiting, queued int, isSaturated bool, lockWaits int64, wake func()) {
 	// A commit holds its locks while it waits, which would slow down the writers of a popular row.
 	if lockWaits != d.lockWaits {
 		d.lockWaits, d.paused = lockWaits, max(d.paused, contendedEntries+1)
 	}
-	if d.paused = max(0, d.paused-1); d.paused > 0 {
-		return
-	}
-	if d.backlog = cores.WatchBacklog(wake); !d.backlog.IsServed() {
-		d.isBehindBacklog, d.enough = true, max(waiting, 1)+1
-		d.hold(commitsPerEntry, maxCommitDelay, wake)
+	if d.mayBegin(d.size+waiting+queued) && isSaturated {
+		d.enough = max(waiting, 1) + 1
+		d.hold(waiting, d.partOfClients(0.5), maxCommitDelay, wake)
 	}
 }
 
-// heldBehindBacklog returns about how long the current delay has kept a commit that arrived at some time. It
-// is 0 unless that delay is behind a backlog.
-func (d *commitDelay) heldBehindBacklog(arrived time.Time) time.Duration {
-	if d.wanted == 0 || !d.isBehindBacklog {
+func (d *commitDelay) partOfClients(part float64) int {
+	return min(int(math.Round(d.clients*part)), commitsPerEntry)
+}
+
+// hold starts a delay that ends with the wanted number of commits, or after some time with a call of wake.
+func (d *commitDelay) hold(waiting, wanted int, delay time.Duration, wake func()) {
+	if waiting < wanted {
+		d.wanted, d.since = wanted, time.Now()
+		d.until, d.timer = d.since.Add(delay), time.AfterFunc(delay, wake)
+	}
+}
+
+// held returns how long the current delay has kept a commit that arrived at some time.
+func (d *commitDelay) held(arrived time.Time) time.Duration {
+	if d.wanted == 0 {
 		return 0
 	}
-	// The delay began maxCommitDelay before until. Whatever keeps a commit beyond until is something else.
-	untilEnd := min(d.until.Sub(arrived), maxCommitDelay)
+	// Whatever keeps a commit beyond until is something else.
+	untilEnd := min(d.until.Sub(arrived), d.until.Sub(d.since))
 	return max(0, untilEnd-max(0, time.Until(d.until)))
-}
-
-// hold starts a delay that ends with so many commits, or after some time with a call of wake.
-func (d *commitDelay) hold(wanted int, delay time.Duration, wake func()) {
-	d.wanted, d.until = wanted, time.Now().Add(delay)
-	d.timer = time.AfterFunc(delay, wake)
 }

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/dejaq/fasti/kv/base/admission"
 )
 
 // On a fake clock, a delay spares few clients, ends with enough commits or in time, and stops when it is futile.
@@ -48,67 +46,68 @@ func TestCommitDelay(t *testing.T) {
 	})
 }
 
-// A sole voter's entry waits only while statements queue for a core, and not while a lock is contended.
-func TestCommitDelayBehindBacklog(t *testing.T) {
+// An entry waits for three quarters of the clients that have lately committed together, until they fail to come.
+func TestCommitDelayRemembersClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cores, admitted := admission.New(1), make(chan *admission.Task, 100)
-		// queue starts statements until n of them wait.
-		queue := func(n int) {
-			for cores.SlotStats().Waiting < n {
-				go func() {
-					if task := cores.NewTask(); task.Admit(t.Context(), admission.Ticket{}) == nil {
-						admitted <- task
-					}
-				}()
-				synctest.Wait()
-			}
+		var d commitDelay
+		wantedAfter := func(size, waiting int) int {
+			d.noteEntry(size)
+			time.Sleep(time.Millisecond)
+			d.begin(waiting, func() {})
+			return d.wanted
 		}
+		require.Equal(t, 15, wantedAfter(4, 12))
+		require.Equal(t, 15, wantedAfter(15, 0))
+		require.Equal(t, 9, wantedAfter(5, 0))
+		for range 5 {
+			wantedAfter(2, 0)
+		}
+		require.Zero(t, wantedAfter(2, 0))
+	})
+}
+
+// A sole voter's entry waits for half of its clients, but only while the cores are saturated and no lock is contended.
+func TestCommitDelayOfSoleVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var d commitDelay
 		var wakes atomic.Int32
-		waiting := 0
-		isDelayed := func(size int, lockWaits int64) bool {
+		queued, isSaturated, lockWaits := 0, false, int64(0)
+		wantedAfter := func(size, waiting int) int {
 			d.noteEntry(size)
-			d.beginBehindBacklog(waiting, cores, lockWaits, func() { wakes.Add(1) })
-			return d.holds(1)
+			d.beginAsSoleVoter(waiting, queued, isSaturated, lockWaits, func() { wakes.Add(1) })
+			return d.wanted
 		}
-		require.False(t, isDelayed(3, 0), "the cores are free")
+		require.Zero(t, wantedAfter(14, 2), "the cores are free")
 
-		queue(2)
-		require.True(t, isDelayed(3, 0))
-		require.False(t, d.holds(commitsPerEntry))
-		for range 2 {
-			require.True(t, d.holds(1))
-			require.Zero(t, wakes.Load())
-			(<-admitted).StepAside()
-			queue(2)
-		}
-		require.False(t, d.holds(1), "later statements do not count")
-		require.EqualValues(t, 1, wakes.Load())
+		isSaturated = true
+		require.Equal(t, 8, wantedAfter(2, 1))
+		require.True(t, d.holds(7))
+		require.False(t, d.holds(8))
+		require.Zero(t, wantedAfter(8, 8), "they are all there")
 
-		require.True(t, isDelayed(3, 0))
+		queued = 24
+		require.Equal(t, 16, wantedAfter(8, 0), "the statements that wait for a core count too")
 		began := time.Now()
 		time.Sleep(maxCommitDelay / 2)
-		require.Equal(t, maxCommitDelay/2, d.heldBehindBacklog(began.Add(-time.Second)))
+		require.Equal(t, maxCommitDelay/2, d.held(began.Add(-time.Second)))
 		time.Sleep(maxCommitDelay)
 		synctest.Wait()
 		require.False(t, d.holds(1))
-		require.Equal(t, maxCommitDelay/4, d.heldBehindBacklog(began.Add(maxCommitDelay*3/4)))
-		require.EqualValues(t, 2, wakes.Load())
+		require.Equal(t, maxCommitDelay/4, d.held(began.Add(maxCommitDelay*3/4)))
+		require.EqualValues(t, 1, wakes.Load())
 
-		queue(2)
+		lockWaits++
 		for range contendedEntries {
-			require.False(t, isDelayed(3, 1))
+			require.Zero(t, wantedAfter(3, 0))
 		}
 		for range 2 * maxMisses {
-			require.True(t, isDelayed(2, 1))
+			require.Positive(t, wantedAfter(2, 0))
 		}
 		// A few writers among readers gain nothing if they all wait already.
-		waiting = 2
 		for range maxMisses {
-			require.True(t, isDelayed(2, 1))
+			require.Positive(t, wantedAfter(2, 2))
 		}
-		require.False(t, isDelayed(2, 1))
-		require.Zero(t, d.heldBehindBacklog(began))
-		time.Sleep(time.Minute) // all slots expire
+		require.Zero(t, wantedAfter(2, 2))
+		require.Zero(t, d.held(began))
 	})
 }

@@ -28,7 +28,7 @@ type Sources struct {
 }
 
 func (s Sources) read() *reading {
-	r := &reading{at: time.Now(), totals: s.Statements(), cpu: ProcessorTime(), memory: residentBytes()}
+	r := &reading{at: time.Now(), totals: s.Statements(), cpu: admission.ProcessorTime(), memory: residentBytes()}
 	r.diskFree, r.diskSize = s.Disk()
 	return r
 }

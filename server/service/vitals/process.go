@@ -4,16 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/metrics"
-	"syscall"
-	"time"
 )
-
-// ProcessorTime returns how long the process has used its cores, in the kernel and outside it.
-func ProcessorTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
 
 // residentBytes returns the resident memory of the process. Without /proc, as on macOS, it returns
 // the memory that the Go runtime holds.

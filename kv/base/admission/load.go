@@ -1,0 +1,60 @@
+package admission
+
+import (
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// minQueued is the number of waiting statements from which the cores count as saturated.
+	minQueued = 2
+	// loadPeriod is the shortest time over which the processor time is measured.
+	loadPeriod = 20 * time.Millisecond
+)
+
+// ProcessorTime returns how long the process has used its cores, in the kernel and outside it.
+func ProcessorTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// load has the last measurement of the processor time. No timer takes one, so that an idle node does not wake up.
+type load struct {
+	processorTime func() time.Duration
+
+	mu sync.Mutex
+	// used is the processor time at the time at.
+	at, used time.Duration
+	isHigh   bool
+}
+
+// Saturation reports whether the cores limit the rate of short statements, and returns how many of those wait for a
+// slot. Saving processor time is then worth a short wait. c may be nil.
+func (c *Controller) Saturation() (queued int, isSaturated bool) {
+	if c == nil {
+		return 0, false
+	}
+	c.statements.mu.Lock()
+	queued = c.statements.stats.Waiting
+	c.statements.mu.Unlock()
+
+	l := &c.load
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := c.now(); now-l.at >= loadPeriod {
+		// Half of the cores count as all, because hyperthreads, interrupts and clients share them. Long work
+		// would give way, so it does not count.
+		used := l.processorTime()
+		l.isHigh = float64(used-l.used) >= float64(now-l.at)*c.share.cores/2 && !c.hasLongWork()
+		l.at, l.used = now, used
+	}
+	return queued, l.isHigh || queued >= minQueued
+}
+
+func (c *Controller) hasLongWork() bool {
+	c.forgetExpired(c.lock())
+	defer c.mu.Unlock()
+	return len(c.running) > 0
+}
