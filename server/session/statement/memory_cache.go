@@ -30,7 +30,7 @@ func (st *Statement) chargePlan(r *Runner) {
 	p.isCharged = true
 	r.Plans.cache.Add(st.Kind, st, p.size(), func() {
 		p.isCharged = false
-		r.Plans.resting.forget(p.Prepared)
+		r.Plans.forgetOperators(p.Prepared)
 		switch {
 		case st.LastPlan != p: // it has been replaced
 		case st.at.IsZero():

@@ -31,7 +31,7 @@ type operators struct {
 	scalars *compute.ScalarCache
 }
 
-// build makes the operators of a plan, or takes those that its last run has left. isSerial says that
+// build makes the operators of a plan, or takes those that an earlier run has left. isSerial says that
 // other statements use the transaction while they are open.
 func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (operators, error) {
 	p := e.Plan.Prepared
@@ -39,7 +39,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	mayEndEarly := !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
 	isPartial := p.Effect != expr.Pure && mayEndEarly
 	if e.statement != nil && e.onDemand == nil {
-		if o, ok := r.Plans.resting.take(p); ok && isPartial == (o.demand != nil) {
+		if o, ok := r.Plans.slotOf(e.Plan).take(); ok && isPartial == (o.demand != nil) {
 			o.txn.Rebind(t)
 			return o, nil
 		}
@@ -57,6 +57,12 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 		env.Txn = how.ReplaceTxn.Replace(o.txn)
 	} else if o.load = newQueryLoad(r, e.Plan); o.load != nil {
 		env.Txn = o.load.Replace(o.txn)
+	}
+	if o.load == nil && how.ReplaceTxn == nil && r.needsNoSession(e.Plan) {
+		// Another session may run these operators next, so they must not be able to reach this one.
+		env.DB, env.Catalog, env.Virtual, env.Keys, env.Triggers = nil, nil, nil, nil, nil
+	} else if e.Plan.commonSlot != nil {
+		e.statement = nil
 	}
 	if how.skipsTriggers {
 		env.Triggers = nil
@@ -127,5 +133,5 @@ func (ps *Plans) reuse(p *Plan, o operators) {
 	if o.scalars == nil {
 		o.scalars = new(compute.ScalarCache)
 	}
-	ps.rest(p.Prepared, o)
+	ps.rest(p, o)
 }

@@ -37,7 +37,8 @@ type Plans struct {
 	cache       quota.Cache
 	templates   planTemplates
 	repeated    repeatedTexts
-	resting     restingOperators // closed, to be opened again
+	// resting has the slots in which the session has left closed operators, at most idleMost.
+	resting map[*planner.Prepared]*restingSlot
 	// restsLongParams says that some of those refer to long values; see mayKeep.
 	restsLongParams bool
 	internal        map[string]*Statement // the server's own statements, by text and parameter types
@@ -115,6 +116,8 @@ type origin struct {
 	// isTimeless says that the plan is known not to contain the time at which it was made.
 	isTimeless bool
 	bytes      int64 // see Plan.size
+	// commonSlot is nil unless all sessions that have the plan may run the same operators.
+	commonSlot *restingSlot
 }
 
 // Columns describes the plan's rows to a client, or is nil if it gives none. The caller must not change
@@ -231,6 +234,9 @@ func (ps *Plans) findOrMakePlan(st *Statement, view *catalog.View, p *Plan) erro
 		p.basis, p.isTimeless = nil, false
 	}
 	if p.isTimeless && p.size() <= maxSharedPlan {
+		if r.needsNoSession(p) {
+			p.commonSlot = newRestingSlot(p.Plan)
+		}
 		shared.add(descriptors, key, &sharedPlan{p.Prepared, p.origin}, func(old *sharedPlan) bool { return old.suits(st) })
 	}
 	return nil

@@ -3,7 +3,6 @@ package statement
 import (
 	"sync"
 
-	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/protocol/settings"
 )
 
@@ -85,7 +84,7 @@ func (sh *PlanSharing) Take(text string) *Statement {
 	st := sh.pool.take(pooledKey{sh.database, sh.fingerprint, text})
 	if st != nil {
 		p := st.LastPlan
-		p.key.settings, p.ran = sh.values, !p.Routines && onlyScans(p.Plan)
+		p.key.settings, p.ran = sh.values, sh.runner.needsNoSession(p)
 		if st.pooled != nil {
 			sh.runner.Plans.reuse(p, *st.pooled)
 			st.pooled = nil
@@ -98,23 +97,11 @@ func (sh *PlanSharing) Take(text string) *Statement {
 // created a temporary table, and later plans are then of no use to other sessions.
 func (sh *PlanSharing) Release(st *Statement) {
 	if p := st.LastPlan; sh.pool != nil && p != nil && p.key.settings == sh.values && !p.key.hasTemporary && p.size() <= idlePlan {
-		if !p.Routines && onlyScans(p.Plan) {
-			if o, ok := sh.runner.Plans.resting.take(p.Prepared); ok {
+		if sh.runner.needsNoSession(p) {
+			if o, ok := sh.runner.Plans.slotOf(p).take(); ok {
 				st.pooled = &o
 			}
 		}
 		sh.pool.put(pooledKey{sh.database, sh.fingerprint, st.Text}, st)
 	}
-}
-
-// onlyScans reports whether a plan only reads one table. Its operators then use nothing of the session that
-// has built them, apart from the transaction, which each run replaces.
-func onlyScans(n physical.Node) bool {
-	switch n.(type) {
-	case *physical.Scan:
-		return true
-	case *physical.Gather, *physical.Project:
-		return onlyScans(n.Inputs()[0])
-	}
-	return false
 }

@@ -86,7 +86,7 @@ func (t *repeatedText) keep(r *Runner, p *Plan) {
 		delete(r.Plans.repeated.kept, text)
 		if t.plan = nil; p != nil {
 			p.isCharged = false
-			r.Plans.resting.forget(p.Prepared)
+			r.Plans.forgetOperators(p.Prepared)
 		}
 	})
 }

@@ -196,7 +196,7 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 func (r *Runner) Close() {
 	defer r.memory.quota.Close()
 	defer r.Plans.cache.Close()
-	defer func() { r.Plans.resting.forgetAll() }()
+	defer r.Plans.forgetAllOperators()
 	r.Confirmation.deferral.reliance.Close()
 	if r.Tx.rollback(); r.Worker.isWorker {
 		return // each visit has cleaned up after itself
@@ -235,7 +235,7 @@ func (r *Runner) LeaveStatement() {
 	r.Tx.frame, r.replies = frame{}, nil
 	r.Confirmation.deferral.hasResults = r.Confirmation.deferral.reliance != nil
 	if r.Plans.restsLongParams {
-		r.Plans.resting.forgetAll()
+		r.Plans.forgetAllOperators()
 		r.Plans.restsLongParams = false
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // The connections of a pool prepare the same statements and call the same functions. A plan is
 // immutable, so the first session that makes it offers it to the others. Each still checks its own
-// privileges and builds its own operators.
+// privileges.
 
 const (
 	// maxSharedBytes bounds the estimated size of a node's sharedPlans, and maxSharedPlan that of one plan.
