@@ -113,9 +113,12 @@ const maxKeptBytes = 4 << 10
 func (t *Table) Reset() {
 	for i := range t.columns {
 		c := &t.columns[i]
-		bits := c.bits
+		bits, long := c.bits, c.text.long
 		*c = newColumn(c.typ, len(t.columns) > 1)
-		c.bits = bits
+		if c.bits = bits; long.slots != nil && long.bytes() <= maxKeptBytes {
+			clear(long.slots)
+			c.text.long = longTable{slots: long.slots, spans: long.spans[:0], ids: long.ids[:0], arena: long.arena[:0], seed: long.seed}
+		}
 	}
 	for i, old := range t.steps {
 		s := newStep(old.first)

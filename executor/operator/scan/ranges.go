@@ -240,17 +240,30 @@ func (r *request) skipsFirstBlock(cond expr.Expr) bool {
 	return isKnown && value.TidFollowsRows(bound.S)
 }
 
-// listConds returns the positions of the conditions of a scan's filter that are lists of keys. A scan that
+// findsOneRow reports whether a scan has exactly one value for each column of the primary key.
+func findsOneRow(n *physical.Scan) bool {
+	if len(n.KeySpans) != 1 || n.Index != 0 || len(n.KeySpans[0]) != len(n.Table.Key) {
+		return false
+	}
+	for i, c := range n.KeySpans[0] {
+		if c.Key != i || c.Op != physical.KeyEqual {
+			return false
+		}
+	}
+	return true
+}
+
+// listConds returns the positions of the conditions of a scan's filter that are lists of keys, or one whole key. A scan that
 // has looked those keys up need not test them, which spares it compiling the lists.
 func listConds(n *physical.Scan) (positions []int) {
 	if len(n.KeySpans) != 1 || n.Index != 0 {
 		return nil
 	}
-	conds := n.KeySpans[0]
+	conds, isOneRow := n.KeySpans[0], findsOneRow(n)
 	for i := range conds {
 		c := &conds[i]
 		isUsed := i == 0 || conds[i-1].Key != c.Key
-		if isUsed && (c.Op == physical.KeyIn || c.Op == physical.KeyAny) && c.Cond >= 0 && c.Cond < len(n.Filter) && !c.IsInexact {
+		if isUsed && (c.Op == physical.KeyIn || c.Op == physical.KeyAny || isOneRow && !c.IsFed) && c.Cond >= 0 && c.Cond < len(n.Filter) && !c.IsInexact {
 			positions = append(positions, c.Cond)
 		}
 	}

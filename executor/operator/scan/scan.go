@@ -290,7 +290,9 @@ func New(source *Source, owned bool) (*Scan, error) {
 			return nil, err
 		}
 	}
-	s.zones = zonesOf(filter, n.Implied)
+	if !findsOneRow(n) { // the filter rules one row out as fast
+		s.zones = zonesOf(filter, n.Implied)
+	}
 	if len(n.Coarse) > 0 {
 		s.coarse, err = newCoarse(n, in)
 	}
@@ -323,7 +325,7 @@ func (s *Scan) newReading(filter []expr.Expr, in []types.Type) (*reading, error)
 	used := make([]bool, len(in))
 	if len(filter) > 0 {
 		var err error
-		gate, conds := gateOf(filter, s.locator >= 0)
+		gate, conds := gateOf(filter, s.locator >= 0 || findsOneRow(s.source.node))
 		if gate != nil {
 			if r.gate, err = compute.CompileFilter(gate, in); err != nil {
 				return nil, err
@@ -374,9 +376,9 @@ func (s *Scan) Choose(column int, keep op.Keep) {
 }
 
 // gateOf divides the conditions of a scan into those that few rows pass, equalities that cannot
-// fail, and the others. There are no first ones when the others need no more columns.
-func gateOf(filter []expr.Expr, sampled bool) (gate, others []expr.Expr) {
-	if sampled {
+// fail, and the others. There are no first ones when the others need no more columns, or with isUseless.
+func gateOf(filter []expr.Expr, isUseless bool) (gate, others []expr.Expr) {
+	if isUseless {
 		return nil, filter
 	}
 	few := func(e expr.Expr) bool {

@@ -26,6 +26,8 @@ type CTE struct {
 	pieces  []*vector.Builder // the rows so far, immutable each
 	bytes   int64             // of pieces
 	file    *spool.File       // the rows behind those of pieces, if any
+	// spare is nil, or the emptied piece of an earlier run that had few rows.
+	spare *vector.Builder
 	// indexes are those of the Searches.
 	indexes map[*physical.CTEScan]*index
 	// wasClosed says that an earlier run has closed the query, and hasSpilled that one has needed a file.
@@ -65,7 +67,10 @@ func (c *CTE) pull() error {
 	if b.Count() == 0 {
 		return nil
 	}
-	p := vector.NewBuilder(c.kinds...)
+	p := c.spare
+	if c.spare = nil; p == nil {
+		p = vector.NewBuilder(c.kinds...)
+	}
 	if err := p.Append(b); err != nil {
 		return c.q.Explain(err)
 	}
@@ -120,6 +125,10 @@ func (c *CTE) close() error {
 		err = errors.Join(err, c.query.Close())
 	}
 	c.account.Close()
+	if len(c.pieces) == 1 && c.bytes <= op.ReusedBytes {
+		c.spare = c.pieces[0]
+		c.spare.Reset()
+	}
 	c.pieces, c.file, c.indexes, c.opened, c.ended, c.wasClosed = nil, nil, nil, false, true, true
 	return err
 }
