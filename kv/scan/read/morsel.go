@@ -59,10 +59,14 @@ type BatchMorsel struct {
 }
 
 // Reset makes m a morsel of all rows of b, with the number b.Seq.
-func (m *BatchMorsel) Reset(b *vector.Batch) {
-	if m.batch = b; len(m.scratch) < len(b.Cols) {
-		m.scratch = make([]vector.Scratch, len(b.Cols))
+func (m *BatchMorsel) Reset(b *vector.Batch) { m.batch = b }
+
+// scratchOf returns the memory for a part of a column. Most short scans never need it.
+func (m *BatchMorsel) scratchOf(col int) *vector.Scratch {
+	if len(m.scratch) < len(m.batch.Cols) {
+		m.scratch = make([]vector.Scratch, len(m.batch.Cols))
 	}
+	return &m.scratch[col]
 }
 
 // Rows implements Morsel.
@@ -73,12 +77,16 @@ func (m *BatchMorsel) Seq() uint64 { return m.batch.Seq }
 
 // Decode implements Morsel.
 func (m *BatchMorsel) Decode(col, from, to int, out *vector.Vector) error {
-	*out = *m.scratch[col].Slice(m.batch.Cols[col], from, to)
+	v, scratch := m.batch.Cols[col], new(vector.Scratch)
+	if v.Nulls != nil || v.Kind == vector.Bool { // a slice shares everything but bits
+		scratch = m.scratchOf(col)
+	}
+	*out = *scratch.Slice(v, from, to)
 	return nil
 }
 
 // DecodeSel implements Morsel.
 func (m *BatchMorsel) DecodeSel(col int, rows []uint16, out *vector.Vector) error {
-	*out = *m.scratch[col].Select(m.batch.Cols[col], rows)
+	*out = *m.scratchOf(col).Select(m.batch.Cols[col], rows)
 	return nil
 }

@@ -74,7 +74,24 @@ func newMerge(s *Scan, rows keyScanner, filter *entryFilter) merge {
 func (m *merge) String() string { return "a merge" }
 
 // fewStreams is memory for the streams of a table with the usual number of partitions.
-type fewStreams [8]stream
+type fewStreams struct {
+	streams [8]stream
+	// arena and ends are shared out among the first reads of the streams.
+	arena [2 << 10]byte
+	ends  [64]int
+	// usedArena and usedEnds are the parts that streams have got.
+	usedArena, usedEnds int
+}
+
+// buffers returns an empty arena and empty ends with these capacities. f may be nil.
+func (f *fewStreams) buffers(size, ends int) ([]byte, []int) {
+	if f == nil || f.usedArena+size > len(f.arena) || f.usedEnds+ends > len(f.ends) {
+		return make([]byte, 0, size), make([]int, 0, ends)
+	}
+	a, e := f.usedArena, f.usedEnds
+	f.usedArena, f.usedEnds = a+size, e+ends
+	return f.arena[a:a:f.usedArena], f.ends[e:e:f.usedEnds]
+}
 
 var streamMemory = sync.Pool{New: func() any { return new(fewStreams) }}
 
@@ -85,7 +102,8 @@ func (m *merge) close() error {
 
 func (m *merge) releaseStreams() {
 	if m.memory != nil {
-		clear(m.memory[:])
+		clear(m.memory.streams[:])
+		m.memory.usedArena, m.memory.usedEnds = 0, 0
 		streamMemory.Put(m.memory)
 		m.memory, m.streams = nil, nil
 	}
@@ -97,9 +115,9 @@ func (m *merge) seek(units []read.Unit) error {
 		own = sc.index.own
 	}
 	m.batch, m.begun = sc.spec.Order.FirstRows(), 0
-	if m.streams == nil && n > 1 && n <= len(fewStreams{}) {
+	if m.streams == nil && n > 1 && n <= len(fewStreams{}.streams) {
 		m.memory = streamMemory.Get().(*fewStreams) //nolint:errcheck // the pool holds only this type
-		m.streams = m.memory[:0]
+		m.streams = m.memory.streams[:0]
 	}
 	m.streams, m.given = slices.Grow(m.streams[:0], n), false
 	for i := range units {
@@ -224,7 +242,7 @@ func (m *merge) readBatch(s *stream) error {
 			continue
 		}
 		if s.ends == nil { // the other keys probably have a similar length
-			s.arena, s.ends = make([]byte, 0, min(s.want*(len(key)+len(value)), streamBytes)), make([]int, 0, 2*s.want)
+			s.arena, s.ends = m.memory.buffers(min(s.want*(len(key)+len(value)), streamBytes), 2*s.want)
 		}
 		s.add(key, value)
 	}

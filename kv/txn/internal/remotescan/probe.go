@@ -30,9 +30,17 @@ type Prober struct {
 	point read.Point
 	// since is the timestamp above which the lookup must report tombstones.
 	since schema.Timestamp
-	// Access and lookup are used on a single node, and the maps in a cluster. Access is set before the first Newest.
-	Access rowstore.Access
-	lookup *rowstore.Lookup
+	// Access and lookup are used on a single node, and the later fields in a cluster. Access is set before the first Newest.
+	Access   rowstore.Access
+	lookup   *rowstore.Lookup
+	isRemote bool
+	// first is the first wanted key. Most statements have no other, and would spend longer on maps than on their row.
+	first struct {
+		group   schema.GroupID
+		key     []byte
+		version mvcc.Version
+	}
+	// wanted and found are nil unless there are several keys, and then have the first one too.
 	wanted map[schema.GroupID][][]byte
 	found  map[string]mvcc.Version
 }
@@ -45,26 +53,40 @@ func (e *Env) NewLocalProber(at, since schema.Timestamp) Prober {
 
 // NewProber returns a Prober that asks the leaders.
 func (e *Env) NewProber(point read.Point) Prober {
-	return Prober{env: e, point: point, wanted: map[schema.GroupID][][]byte{}, found: map[string]mvcc.Version{}}
+	return Prober{env: e, point: point, isRemote: true}
 }
 
 // Remote reports whether the Prober asks the leaders.
-func (p *Prober) Remote() bool { return p.wanted != nil }
+func (p *Prober) Remote() bool { return p.isRemote }
 
 // Close releases the Prober.
 func (p *Prober) Close() error { return p.lookup.Close() }
 
 // Want adds a key of a group to those that Run looks up. It copies the key.
 func (p *Prober) Want(group schema.GroupID, key []byte) {
+	if p.first.key == nil {
+		p.first.group, p.first.key = group, bytes.Clone(key)
+		return
+	}
+	if p.wanted == nil {
+		p.wanted, p.found = map[schema.GroupID][][]byte{p.first.group: {p.first.key}}, map[string]mvcc.Version{}
+	}
 	p.wanted[group] = append(p.wanted[group], bytes.Clone(key))
 }
 
 // Run looks up the wanted keys.
 func (p *Prober) Run(ctx context.Context) error {
-	if !p.Remote() {
+	switch {
+	case p.wanted != nil:
+		return p.env.probeAll(ctx, p.point, p.wanted, p.found)
+	case p.first.key == nil:
 		return nil
 	}
-	return p.env.probeAll(ctx, p.point, p.wanted, p.found)
+	found, err := p.env.probe(ctx, p.first.group, &p.point, [][]byte{p.first.key})
+	if err == nil && found[0].Found {
+		p.first.version = found[0]
+	}
+	return err
 }
 
 func (e *Env) probeAll(ctx context.Context, point read.Point, wanted map[schema.GroupID][][]byte, found map[string]mvcc.Version) error {
@@ -97,9 +119,14 @@ func (p *Prober) Lookup() *rowstore.Lookup {
 
 // Newest is mvcc.Seeker.Get at the prober's timestamp.
 func (p *Prober) Newest(key []byte) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	v := p.found[string(key)]
-	if !p.Remote() {
+	var v mvcc.Version
+	switch {
+	case !p.isRemote:
 		v, err = p.Lookup().Get(key, mvcc.Query{At: p.point.At, Since: p.since})
+	case p.wanted != nil:
+		v = p.found[string(key)]
+	case bytes.Equal(key, p.first.key):
+		v = p.first.version
 	}
 	return v.TS, v.Value, v.Found, err
 }
