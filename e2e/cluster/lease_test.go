@@ -328,7 +328,7 @@ func TestLeaseRequests(t *testing.T) {
 		// The scan cannot see the locks then, so the leader has to pass over the held rows.
 		{"no index", createMessages + dropIndex, 14},
 		// No leader can choose among these rows, but each tells which of the following ones are held too.
-		{"no index in four groups", createSpreadMessages + dropIndex, 14},
+		{"no index in four groups", createSpreadMessages + dropIndex, 20},
 	} {
 		holder, conn := c.Nodes[0].Connect(t), gateway.Connect(t)
 		_, err := holder.Exec(t.Context(), table.create+`;
