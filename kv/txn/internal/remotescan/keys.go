@@ -80,9 +80,6 @@ func (f *rowFetcher) values(ctx context.Context, locators [][]byte) ([][]byte, e
 	if err != nil {
 		return nil, err
 	}
-	if len(locators) == 1 && !own.Get(0).Found {
-		return f.storedValue(ctx, locators)
-	}
 	p := f.env.NewProber(f.point)
 	for i, l := range locators {
 		group, _, _, err := mvcc.SplitLocator(l)
@@ -100,25 +97,11 @@ func (f *rowFetcher) values(ctx context.Context, locators [][]byte) ([][]byte, e
 	for i, l := range locators {
 		if v := own.Get(i); v.Found {
 			values[i] = v.Value
-		} else {
-			values[i] = p.found[string(l)].Value
+		} else if _, values[i], _, err = p.Newest(l); err != nil {
+			return nil, err
 		}
 	}
 	return values, nil
-}
-
-// storedValue is values for a list of one locator that the transaction has not written. A read by key
-// would spend longer on the maps of a Prober than on its row.
-func (f *rowFetcher) storedValue(ctx context.Context, list [][]byte) ([][]byte, error) {
-	group, _, _, err := mvcc.SplitLocator(list[0])
-	if err != nil {
-		return nil, err
-	}
-	found, err := f.env.probe(ctx, group, &f.point, list)
-	if err != nil || !found[0].Found {
-		return [][]byte{nil}, err
-	}
-	return [][]byte{found[0].Value}, nil
 }
 
 // followStubs returns the locators of the rows that exist, given the values at their homes.
