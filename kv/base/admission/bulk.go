@@ -19,9 +19,9 @@ const (
 	// Up to maxBulkCredit of the time without large writes counts as such a pause. A short chore thus does not
 	// wait for the debt of the one before it.
 	maxBulkCredit = 4 * time.Second
-	// Rest takes at most maxRestFactor of the time of the work. Under such pressure, most of that time is
+	// Rest takes at most maxRestFactor times as long as the work. Under such pressure, most of that time is
 	// already spent waiting for cores.
-	maxRestFactor = 0.5
+	maxRestFactor = 1
 )
 
 // bulkWrites orders the large log entries of a node. The Controller's mutex guards it.

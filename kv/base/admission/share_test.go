@@ -130,7 +130,7 @@ func TestBulkWrites(t *testing.T) {
 
 // Work on several nodes rests only while it may not have a whole core.
 func TestRest(t *testing.T) {
-	for pressure, want := range map[Pressure]time.Duration{Busy: 0, Crowded: 0, Delayed: 50 * ms, Stalled: 50 * ms} {
+	for pressure, want := range map[Pressure]time.Duration{Busy: 0, Crowded: 0, Delayed: 100 * ms, Stalled: 100 * ms} {
 		synctest.Test(t, func(t *testing.T) {
 			c := New(2)
 			for range 10 {

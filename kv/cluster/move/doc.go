@@ -50,7 +50,7 @@
 // source takes its snapshots in turn, and follows the writes to a shard only from its own snapshot on. Those
 // writes wait in memory, where most of a queue's become garbage and are dropped (replica.Export). All pages
 // are sorted, and the target ingests the large ones as files, past its memtables and mostly into the last
-// level. While commits are delayed, the source also rests between pages, as long as the writes have room to wait.
+// level. While commits are delayed, the source also rests between pages, as long as it keeps up with the writes.
 //
 // # Why segments are not copied
 //

@@ -110,10 +110,12 @@ func (s *server) countRows(ctx context.Context, g *replica.Group, r *step, out *
 	return s.scan(ctx, g, r, nil, func(scanner *mvcc.Scanner, _ *mvcc.Codec, _ schema.Timestamp) error {
 		var rows, finished uint64
 		after, maxRows := r.data, uint64(s.opts.PageBytes/4) // about as much work as a few pages
-		for finished < uint64(len(r.shards)) && rows < maxRows {
+		// Nothing is copied meanwhile, so long rows must end the step sooner.
+		bytesLeft := 64 * s.opts.PageBytes
+		for finished < uint64(len(r.shards)) && rows < maxRows && bytesLeft > 0 {
 			seekAfter(scanner, keys.AppendRowPrefix(nil, g.ID(), r.shards[finished]), after)
 			for after = nil; after == nil; {
-				locator, _, _, ok, err := scanner.NextVersion(mvcc.MaxTimestamp)
+				locator, value, _, ok, err := scanner.NextVersion(mvcc.MaxTimestamp)
 				if err != nil {
 					return err
 				}
@@ -121,7 +123,7 @@ func (s *server) countRows(ctx context.Context, g *replica.Group, r *step, out *
 					finished++
 					break
 				}
-				if rows++; rows == maxRows {
+				if rows, bytesLeft = rows+1, bytesLeft-len(value); rows == maxRows || bytesLeft <= 0 {
 					after = slices.Clone(locator[keys.RowOffset:])
 				}
 			}

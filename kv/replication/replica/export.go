@@ -20,6 +20,8 @@ const (
 	// Until all snapshots have been read, later writes wait until they fill heldPages. The longer they wait, the
 	// more of them are garbage, and the fewer sorted runs the target has to merge.
 	heldPages = 12
+	// Their pages then go first, but only maxStreak at a time, so that they cannot keep the snapshots from being sent.
+	maxStreak = 3
 	// drainPause is how often an Export looks whether the writes that it waits for have ended.
 	drainPause = 2 * time.Millisecond
 )
@@ -40,8 +42,10 @@ type Export struct {
 	tap  *tap
 	// run has the pages that have left the tap.
 	run [][]byte
-	// isRunsTurn alternates, so that neither the writes nor the snapshots hold up the others.
-	isRunsTurn bool
+	// streak counts the pages of runs since the last one of a snapshot.
+	streak int
+	// waited is the size of the tap at the last page.
+	waited int
 	// isClosed is set by CloseShards.
 	isClosed bool
 
@@ -74,7 +78,7 @@ type Page struct {
 	Shards int
 	// CaughtUp means that the pages so far have everything that was applied before this one was asked for.
 	CaughtUp bool
-	// MayRest means that the next page is not urgent: snapshots remain, and later writes have room to wait.
+	// MayRest means that the next page is not urgent: snapshots remain, and new writes arrive more slowly than pages leave.
 	MayRest bool
 }
 
@@ -188,16 +192,20 @@ func (x *Export) Next(ctx context.Context) (p Page, err error) {
 		}
 		p.CaughtUp = !x.valid
 	}
-	if x.isRunsTurn = len(x.run) > 0 && (!x.valid || !x.isRunsTurn); x.isRunsTurn {
+	if len(x.run) > 0 && (!x.valid || x.streak < maxStreak) {
 		p.Pairs = x.run[0]
-		x.run = slices.Delete(x.run, 0, 1)
-	} else if p.Pairs, err = x.readStored(); err != nil {
-		return p, err
+		x.run, x.streak = slices.Delete(x.run, 0, 1), x.streak+1
+	} else if x.streak = 0; x.valid {
+		if p.Pairs, err = x.readStored(); err != nil {
+			return p, err
+		}
 	}
 	if p.Shards = x.covered; x.valid {
 		p.Shards = (x.begun - 1) / len(exportedKinds)
 	}
-	p.CaughtUp, p.MayRest = p.CaughtUp && len(x.run) == 0, p.Shards < shards && waiting < maxTapBytes/2
+	p.CaughtUp = p.CaughtUp && len(x.run) == 0
+	p.MayRest = p.Shards < shards && len(x.run) == 0 && waiting-x.waited < x.opts.PageBytes
+	x.waited = waiting
 	// After its term a replica may receive a Raft snapshot, whose writes pass no tap.
 	if !x.l.g.Holds(x.l.term) {
 		return p, fmt.Errorf("%w: the leader has changed", ErrMoveStep)
@@ -206,10 +214,8 @@ func (x *Export) Next(ctx context.Context) (p Page, err error) {
 }
 
 // readStored returns a page with the next keys of the snapshot.
-func (x *Export) readStored() (page []byte, _ error) {
-	if x.valid {
-		page = make([]byte, 0, x.opts.PageBytes+x.opts.PageBytes/16)
-	}
+func (x *Export) readStored() ([]byte, error) {
+	page := make([]byte, 0, x.opts.PageBytes+x.opts.PageBytes/16)
 	for ; x.seek() && len(page) < x.opts.PageBytes; x.valid = x.it.Next() {
 		if key := x.it.Key(); keys.Kind(key[groupLen]) == keys.KindList && !keys.IsMark(key) {
 			continue // the page of a list is of no use without its segment

@@ -79,6 +79,7 @@ func (l *leader) submit(ctx context.Context, cmd command, size int, encode func(
 	defer done()
 	switch { // commits do not come here
 	case size <= bulkBytes:
+	case cmd == cmdMove && size > 1<<20: // only an Export has such pages, and it knows when they can wait
 	case cmd == cmdStage:
 		defer l.g.paceWrite(ctx, size)()
 	case cmd != cmdCheckpoint && cmd != cmdPredecessors: // those hold up the trimming on which a queue depends
