@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -444,7 +443,7 @@ func TestRequestsOfWideLeases(t *testing.T) {
 			median, fewest = max(median, counts[len(counts)/2]-scrape), max(fewest, counts[0]-scrape)
 		}
 		t.Logf("%s: %.0f requests in the median, and at least %.0f", queue.name, median, fewest)
-		assert.LessOrEqual(t, fewest, queue.limit, queue.name)
+		require.LessOrEqual(t, fewest, queue.limit, queue.name)
 		run(conn, "DROP TABLE messages")
 	}
 }
@@ -507,7 +506,7 @@ func TestLocksAcrossGroups(t *testing.T) {
 		run(conn, lockAll)
 		fewest = min(fewest, requestsOf(t, gateway)-before)
 	}
-	assert.LessOrEqual(t, fewest, 12.0)
+	require.LessOrEqual(t, fewest, 12.0)
 
 	run(holder, "BEGIN; SELECT id FROM messages WHERE id = '60' FOR UPDATE")
 	var waiter errgroup.Group

@@ -27,7 +27,7 @@ func TestSessionsRunTheSameStatements(t *testing.T) {
 	var clients errgroup.Group
 	for s := range sessions {
 		conn, ctx := suite.Connect(t), t.Context()
-		round := func(key string, end string) error {
+		round := func(key, end string) error {
 			var id string
 			var pid uint32
 			var number, found, current int
