@@ -23,8 +23,12 @@ const (
 	maxShortRows, maxShortWork = 10_000, 100 * time.Millisecond
 	// maxForwardedBytes bounds the text and the parameters of a forwarded statement.
 	maxForwardedBytes = 1 << 20
-	// After maxMisses runs in a row that have not gained from a worker, a statement stays here for missPause.
-	maxMisses, missPause = 3, 5 * time.Second
+	// After maxMisses runs in a row that have not gained from a worker, a statement stays here for a pause.
+	maxMisses = 3
+	// The first pause is brief, because one event, such as a new shard, makes all concurrent runs miss. Each further
+	// pause is pauseGrowth times as long, up to missPause. About 90 hits undo one such step.
+	firstPause, missPause   = 20 * time.Millisecond, 5 * time.Second
+	pauseGrowth, pauseDecay = 4, 64
 	// originPause is how long a statement stays here after it has needed its session. It will probably do so
 	// again, and the worker's attempt is then wasted.
 	originPause = time.Minute
@@ -39,6 +43,8 @@ type forwardGuess struct {
 	credit atomic.Int32
 	// pausedUntil is in Unix nanoseconds.
 	pausedUntil atomic.Int64
+	// nextPause is the time.Duration of the pause after the next misses, unless it is below firstPause.
+	nextPause atomic.Int64
 	// group is the schema.GroupID in which a worker has last found the rows of a plan that names none.
 	group atomic.Uint32
 	// hasWritten describes its last forwarded run, and wasShort its last one here.
@@ -58,6 +64,17 @@ func (g *forwardGuess) pause(d time.Duration) {
 	g.group.Store(uint32(schema.SystemGroup))
 }
 
+// backOff starts the pause that follows misses.
+func (g *forwardGuess) backOff() {
+	// The runs that were under way when a pause began do not prolong it.
+	d := time.Until(time.Unix(0, g.pausedUntil.Load()))
+	if d <= 0 {
+		d = max(time.Duration(g.nextPause.Load()), firstPause)
+		g.nextPause.Store(int64(min(pauseGrowth*d, missPause)))
+	}
+	g.pause(d)
+}
+
 func (g *forwardGuess) note(v verdict) {
 	if v.elsewhere != schema.SystemGroup {
 		g.group.Store(uint32(v.elsewhere))
@@ -65,10 +82,13 @@ func (g *forwardGuess) note(v verdict) {
 	switch g.hasWritten.Store(v.hasWritten); {
 	case v.kind == verdictHit:
 		g.credit.Store(maxMisses)
+		if next := g.nextPause.Load(); next > int64(firstPause) {
+			g.nextPause.Store(next - next/pauseDecay)
+		}
 	case v.kind == verdictNeedsOrigin:
 		g.pause(originPause)
 	case g.credit.Add(-1) <= 0:
-		g.pause(missPause)
+		g.backOff()
 	}
 }
 
