@@ -13,14 +13,14 @@ CREATE TABLE IF NOT EXISTS messages (
     first_at timestamptz NOT NULL,
     period   interval,
     body     text NOT NULL
-) WITH (due_column = 'at', due_by = 'tenant');
+) WITH (due_column = 'at', due_by = 'tenant', partitions = 1);
 CREATE INDEX IF NOT EXISTS messages_by_tenant ON messages (tenant, at);
 CREATE TABLE IF NOT EXISTS sent (id text PRIMARY KEY, expires_at timestamptz NOT NULL) WITH (ttl_column = 'expires_at');
 CREATE TABLE IF NOT EXISTS dead_letters (id text, version bigint, tenant text, body text, PRIMARY KEY (id, version));
 CREATE TABLE IF NOT EXISTS keys (
     tenant text, key text, head bigint NOT NULL, tail bigint NOT NULL, at timestamptz, version bigint NOT NULL DEFAULT 0,
     PRIMARY KEY (tenant, key)
-) WITH (due_column = 'at', due_by = 'tenant');
+) WITH (due_column = 'at', due_by = 'tenant', partitions = 1);
 CREATE INDEX IF NOT EXISTS keys_by_tenant ON keys (tenant, at);
 CREATE TABLE IF NOT EXISTS ordered (tenant text, key text, number bigint, body text NOT NULL, PRIMARY KEY (tenant, key, number))`
 
