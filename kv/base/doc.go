@@ -4,6 +4,7 @@
 //
 //   - invariants: assertions that are active in test builds.
 //   - portable: exp, sin and the like, identical on every processor.
+//   - unicode15: the cases and classes of characters, identical in every release.
 //   - admission: bounds the short statements that run at once, and makes long statements and
 //     background jobs take turns.
 //   - background: the registry that runs, holds and reports all background jobs.

@@ -3,6 +3,7 @@ package hash
 import (
 	"bytes"
 
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/meta/types"
@@ -25,7 +26,7 @@ func AppendNormal(dst []byte, t types.Type, value []byte, p json.Progress) []byt
 	case t.ID == types.Bpchar:
 		return append(dst, bytes.TrimRight(value, " ")...)
 	case t.ID == types.Citext:
-		return append(dst, bytes.ToLower(value)...)
+		return append(dst, unicode15.LowerBytes(value)...)
 	}
 	d, err := decimal.Decode(value)
 	if err != nil {

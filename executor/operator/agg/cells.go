@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/executor/base/hash"
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -190,7 +191,7 @@ func comparerOf(t types.Type) comparer {
 	}
 	if t.ID == types.Citext {
 		return func(v *vector.Vector, r uint16, c *cells, g uint32) int {
-			return bytes.Compare(bytes.ToLower(v.Bytes(int(r))), bytes.ToLower(c.text(g)))
+			return bytes.Compare(unicode15.LowerBytes(v.Bytes(int(r))), unicode15.LowerBytes(c.text(g)))
 		}
 	}
 	if t.ID == types.Bpchar {

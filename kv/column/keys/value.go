@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -77,7 +78,7 @@ func Append(dst []byte, t types.Type, d vector.Datum) []byte {
 		return AppendBytes(dst, strings.TrimRight(d.S, " "))
 	}
 	if t.ID == types.Citext {
-		return AppendBytes(dst, strings.ToLower(d.S))
+		return AppendBytes(dst, unicode15.Lower(d.S))
 	}
 	return AppendBytes(dst, d.S)
 }
@@ -123,7 +124,7 @@ func AppendRow(dst []byte, t types.Type, nullable bool, v *vector.Vector, i int)
 		return AppendBytes(dst, bytes.TrimRight(v.Bytes(i), " "))
 	}
 	if t.ID == types.Citext {
-		return AppendBytes(dst, bytes.ToLower(v.Bytes(i)))
+		return AppendBytes(dst, unicode15.LowerBytes(v.Bytes(i)))
 	}
 	return AppendBytes(dst, v.Bytes(i))
 }

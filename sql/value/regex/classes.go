@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"unicode"
+
+	"github.com/dejaq/fasti/kv/base/unicode15"
 )
 
 // charClasses has what stands between the brackets of a Go regular expression for each
@@ -14,13 +16,17 @@ import (
 // They are computed at the first use, because that would delay the start of every process.
 var charClasses = sync.OnceValue(func() map[string]string {
 	const spaces = ` \x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{205f}\x{3000}`
-	alpha := `\p{L}\p{Nl}` + rangesOf(unicode.Other_Alphabetic) + strings.TrimPrefix(rangesOf(unicode.Nd), `\x{30}-\x{39}`)
+	// An index may depend on a class, so it must not grow with Go's version of Unicode.
+	unassigned := allBut(rangesOf(unicode15.Assigned))
+	assigned := func(class string) string { return allBut(allBut(class) + unassigned) }
+	alpha := assigned(`\p{L}\p{Nl}` + rangesOf(unicode15.OtherAlphabetic) + strings.TrimPrefix(rangesOf(unicode.Nd), `\x{30}-\x{39}`))
 	alnum := `0-9` + alpha
-	graph := `\p{L}\p{M}\p{N}\p{P}\p{S}\p{Cf}\p{Co}\x{a0}\x{2007}\x{202f}`
+	graph := assigned(`\p{L}\p{M}\p{N}\p{P}\p{S}\p{Cf}\p{Co}\x{a0}\x{2007}\x{202f}`)
 	space := `\t-\r\x{2028}\x{2029}` + spaces
 	return map[string]string{
 		"alpha": alpha, "alnum": alnum, "word": alnum + "_",
-		"upper": `\p{Lu}\p{Lt}` + rangesOf(unicode.Other_Uppercase), "lower": `\p{Ll}\p{Lt}` + rangesOf(unicode.Other_Lowercase),
+		"upper": assigned(`\p{Lu}\p{Lt}` + rangesOf(unicode.Other_Uppercase)),
+		"lower": assigned(rangesOf(unicode15.Ll) + `\p{Lt}` + rangesOf(unicode.Other_Lowercase)),
 		"space": space, "graph": graph, "print": graph + spaces, "punct": allBut(alnum + allBut(graph)),
 		"Word": allBut(alnum + "_"), "Space": allBut(space),
 	}
@@ -65,7 +71,7 @@ func isWordChar(c rune) bool {
 	if c < 0x80 {
 		return syntax.IsWordChar(c)
 	}
-	return unicode.In(c, unicode.L, unicode.Nl, unicode.Nd, unicode.Other_Alphabetic)
+	return unicode15.In(c, unicode.L, unicode.Nl, unicode.Nd, unicode15.OtherAlphabetic)
 }
 
 // characterNames are the names of characters in POSIX, 6.1.

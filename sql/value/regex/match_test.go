@@ -57,3 +57,11 @@ func TestRegexStatesAreBounded(t *testing.T) {
 	require.Equal(t, []int{150_000, 150_022}, m)
 	require.Less(t, re.states, 2*statesMax)
 }
+
+// Each class becomes thousands of bytes, so a pattern of the largest size would take a gigabyte.
+func TestRegexOfManyClasses(t *testing.T) {
+	_, err := Compile(strings.Repeat(`\w`, patternMax/2), Flags{})
+	require.ErrorContains(t, err, "too complex")
+	_, err = Compile(strings.Repeat(`\w`, 100), Flags{})
+	require.NoError(t, err)
+}

@@ -69,6 +69,9 @@ func InvalidFlag(c []byte) *sqlerr.Error {
 // patternMax bounds patterns, in bytes: PostgreSQL finds less too complex, after some time.
 const patternMax = 128 << 10
 
+// translationMax bounds a pattern in Go's syntax, in which a class such as \w takes about 13 KB.
+const translationMax = 64 << 20
+
 // repetitionsMax bounds the numbers in {m,n}.
 const repetitionsMax = 255
 
@@ -197,6 +200,9 @@ func (t *translator) mark() {
 func (t *translator) run() error {
 	for t.pos < len(t.in) {
 		c, constraint, at := t.in[t.pos], t.constraint, t.out.Len()
+		if at > translationMax {
+			return syntaxError(&syntax.Error{Code: syntax.ErrLarge})
+		}
 		if t.constraint = c == '^' || c == '$'; constraint && (strings.IndexByte("*+?", c) >= 0 || t.bounded()) {
 			return invalidRegex("quantifier operand invalid")
 		}

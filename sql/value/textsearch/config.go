@@ -7,6 +7,7 @@ import (
 	"github.com/blevesearch/snowballstem"
 	"github.com/blevesearch/snowballstem/english"
 
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -58,7 +59,7 @@ type normalizer struct {
 
 // lexeme returns the lexeme of a token, or "" for a stop word.
 func (n *normalizer) lexeme(token string, isWord bool) string {
-	token = strings.ToLower(token)
+	token = unicode15.Lower(token)
 	if n.config != English || !isWord || len(token) > maxStemmedBytes {
 		return token
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/dejaq/fasti/kv/base/unicode15"
 )
 
 const (
@@ -123,7 +125,7 @@ func word(s string) int {
 	if span(s, isAlphanumeric) == 0 {
 		return 0
 	}
-	return span(s, func(r rune) bool { return isAlphanumeric(r) || r >= utf8.RuneSelf && unicode.IsMark(r) })
+	return span(s, func(r rune) bool { return isAlphanumeric(r) || r >= utf8.RuneSelf && unicode15.In(r, unicode.Mark) })
 }
 
 // hyphenatedParts reads the further parts of a hyphenated word. Each must have a letter.
@@ -339,5 +341,5 @@ func isAlphanumeric(r rune) bool {
 	if r < utf8.RuneSelf {
 		return isASCIILetter(r) || isASCIIDigit(r)
 	}
-	return unicode.In(r, unicode.Letter, unicode.Digit, unicode.Nl, unicode.Other_Alphabetic)
+	return unicode15.In(r, unicode.Letter, unicode.Digit, unicode.Nl, unicode15.OtherAlphabetic)
 }

@@ -3,7 +3,8 @@ package trigram
 import (
 	"slices"
 	"strings"
-	"unicode"
+
+	"github.com/dejaq/fasti/kv/base/unicode15"
 )
 
 // BytesPerByte bounds the memory that the functions of this package need for each byte of text.
@@ -23,10 +24,10 @@ func (t trigram) endsWord() bool   { return t&runeMask == ' ' }
 
 // sequence returns the trigrams of a text in their order.
 func sequence(text string) (all []trigram) {
-	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+	for word := range strings.FieldsFuncSeq(text, func(r rune) bool { return !unicode15.IsLetterOrDigit(r) }) {
 		t := trigram(' '<<runeBits | ' ')
 		for _, r := range word + " " {
-			t = t<<runeBits&(1<<(3*runeBits)-1) | trigram(unicode.ToLower(r))
+			t = t<<runeBits&(1<<(3*runeBits)-1) | trigram(unicode15.ToLower(r))
 			all = append(all, t)
 		}
 	}

@@ -3,10 +3,10 @@ package compare
 import (
 	"bytes"
 	"cmp"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dejaq/fasti/executor/eval/kernel"
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -680,7 +680,7 @@ func citextOrder(a, b []byte) int {
 	for len(a) > 0 && len(b) > 0 {
 		x, n := utf8.DecodeRune(a)
 		y, m := utf8.DecodeRune(b)
-		if order := int(unicode.ToLower(x) - unicode.ToLower(y)); order != 0 {
+		if order := int(unicode15.ToLower(x) - unicode15.ToLower(y)); order != 0 {
 			return cmp.Compare(order, 0)
 		}
 		a, b = a[n:], b[m:]

@@ -3,10 +3,10 @@ package search
 import (
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dejaq/fasti/executor/eval/kernel"
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -16,7 +16,7 @@ import (
 func citextEntries() kernel.Table {
 	return kernel.Table{
 		"strpos(citext,citext)": kernel.OfDatums(func(_ *kernel.Env, args []vector.Datum) (vector.Datum, error) {
-			before, _, found := strings.Cut(strings.ToLower(args[0].S), strings.ToLower(args[1].S))
+			before, _, found := strings.Cut(unicode15.Lower(args[0].S), unicode15.Lower(args[1].S))
 			if !found {
 				return vector.IntDatum(0), nil
 			}
@@ -43,14 +43,14 @@ func citextEntries() kernel.Table {
 			return vector.StringDatum(parts[n-1]), nil
 		}),
 		"translate(citext,citext,text)": kernel.OfDatums(func(_ *kernel.Env, args []vector.Datum) (vector.Datum, error) {
-			from, to, replacements := []rune(strings.ToLower(args[1].S)), []rune(args[2].S), map[rune]rune{}
+			from, to, replacements := []rune(unicode15.Lower(args[1].S)), []rune(args[2].S), map[rune]rune{}
 			for i, r := range slices.Backward(from) { // the first mention of a character counts
 				if replacements[r] = -1; i < len(to) {
 					replacements[r] = to[i]
 				}
 			}
 			return vector.StringDatum(strings.Map(func(r rune) rune {
-				if other, ok := replacements[unicode.ToLower(r)]; ok {
+				if other, ok := replacements[unicode15.ToLower(r)]; ok {
 					return other
 				}
 				return r
@@ -75,7 +75,7 @@ func splitIgnoringCase(s, separator string) (parts []string) {
 		s = s[n:]
 		return taken
 	}
-	for part := range strings.SplitSeq(strings.ToLower(s), strings.ToLower(separator)) {
+	for part := range strings.SplitSeq(unicode15.Lower(s), unicode15.Lower(separator)) {
 		parts = append(parts, take(part))
 		take(separator)
 	}

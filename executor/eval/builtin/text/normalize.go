@@ -6,6 +6,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/dejaq/fasti/executor/eval/kernel"
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -60,7 +61,7 @@ func normalize(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows ve
 		}
 		at := len(out.Arena)
 		err = normalParts(e, f, x.Get(int(i)), func(part []byte) bool {
-			out.Arena = append(out.Arena, f.Bytes(part)...)
+			out.Arena = unicode15.AppendNormal(out.Arena, f, part)
 			return true
 		})
 		if err != nil {
@@ -84,7 +85,7 @@ func isNormalized(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows
 		}
 		is := true
 		err = normalParts(e, f, x.Get(int(i)), func(part []byte) bool {
-			is = f.IsNormal(part)
+			is = unicode15.IsNormal(f, part)
 			return is
 		})
 		if err != nil {

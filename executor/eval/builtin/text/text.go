@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dejaq/fasti/executor/eval/kernel"
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -228,14 +229,14 @@ func appendLower(dst, s []byte) []byte {
 	if isASCII(s) {
 		return appendOtherCase(dst, s, 'A')
 	}
-	return appendMapped(dst, s, unicode.ToLower)
+	return appendMapped(dst, s, unicode15.ToLower)
 }
 
 func appendUpper(dst, s []byte) []byte {
 	if isASCII(s) {
 		return appendOtherCase(dst, s, 'a')
 	}
-	return appendMapped(dst, s, unicode.ToUpper)
+	return appendMapped(dst, s, unicode15.ToUpper)
 }
 
 func appendMapped(dst, s []byte, f func(rune) rune) []byte {
@@ -267,11 +268,11 @@ func appendWords(dst, s []byte, word bool) ([]byte, bool) {
 	for len(s) > 0 {
 		r, n := utf8.DecodeRune(s)
 		if word {
-			r = unicode.ToLower(r)
+			r = unicode15.ToLower(r)
 		} else {
-			r = unicode.ToUpper(r)
+			r = unicode15.ToUpper(r)
 		}
-		word = unicode.IsLetter(r) || unicode.IsDigit(r)
+		word = unicode15.IsLetterOrDigit(r)
 		dst = utf8.AppendRune(dst, r)
 		s = s[n:]
 	}

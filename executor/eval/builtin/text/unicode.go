@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"github.com/dejaq/fasti/executor/eval/kernel"
+	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/vector"
 )
 
@@ -30,10 +31,10 @@ func RecentEntries() kernel.Table {
 		}),
 		"casefold(text)": of(func(s string) vector.Datum { return vector.StringDatum(strings.Map(foldCase, s)) }),
 		"unicode_assigned(text)": of(func(s string) vector.Datum {
-			return vector.BoolDatum(!strings.ContainsFunc(s, func(r rune) bool { return unicode.Is(unicode.Cn, r) }))
+			return vector.BoolDatum(!strings.ContainsFunc(s, func(r rune) bool { return !unicode15.IsAssigned(r) }))
 		}),
 		"unicode_version()": kernel.OfDatums(func(*kernel.Env, []vector.Datum) (vector.Datum, error) {
-			return vector.StringDatum(strings.TrimSuffix(unicode.Version, ".0")), nil
+			return vector.StringDatum(unicode15.Version), nil
 		}),
 	}
 }
@@ -43,5 +44,5 @@ func foldCase(r rune) rune {
 	if unicode.SimpleFold(r) == r {
 		return r
 	}
-	return unicode.ToLower(unicode.ToUpper(r))
+	return unicode15.ToLower(unicode15.ToUpper(r))
 }
