@@ -26,7 +26,7 @@ if [ ! -x "$tools/bin/rclone" ] && [[ $(rclone serve s3 --help 2>/dev/null) != *
   if command -v micromamba >/dev/null; then
     micromamba create -q -y -p "$tools" -c conda-forge rclone
   else
-    GOBIN=$tools/bin go install github.com/rclone/rclone@v1.73.3
+    GOBIN=$tools/bin go install github.com/rclone/rclone@v1.76.1
   fi
 fi
 # DuckDB reads the archives of e2e/backup. Debian 12 lacks it.

@@ -62,7 +62,7 @@ bench.moving-queue = ./e2e/bench -run '^TestTimeline$$' -timeline 0.5 -timeline-
 bench.devices = ./e2e/bench -run '^TestDevices$$' -devices -queue-span $(SPAN) $(DEVICES)
 ### river: the job queue River inserts and works 100,000 jobs
 bench.river = $(report) -run TestRiverRate
-### libraries: the CPU time of a job with five queue libraries, each for at most SPAN; needs Node.js 22.18; LIBRARIES has further flags
+### libraries: the CPU time of a job with five queue libraries, each for at most SPAN; needs Node.js 26; LIBRARIES has further flags
 bench.libraries = ./e2e/bench -run '^TestLibraries$$' -libraries -queue-span $(SPAN) $(LIBRARIES)
 ### fresh: a one-host query during a load and on the idle server
 bench.fresh = $(report) -run TestFreshRows

@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // maxFileBytes bounds the configuration file, because a wrong path may name a huge file.

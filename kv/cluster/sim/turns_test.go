@@ -20,7 +20,7 @@ import (
 type edit struct{ file, old, new string }
 
 // turnsOf is the release of Go that turnEdits are for.
-const turnsOf = "go1.26"
+const turnsOf = "go1.27"
 
 // turnEdits leave to a seed all that Go leaves to chance in a bubble; see testdata/turns.go.
 var turnEdits = []edit{

@@ -39,7 +39,7 @@
 //
 // The sources are TypeScript in server/http/console/web, on Preact, CodeMirror and uPlot. The built
 // bundle is committed in server/http/console/dist, so building Fasti needs only Go. The libraries'
-// licences are served at /console/licenses.txt. The following commands need Node.js 20.10 or later.
+// licences are served at /console/licenses.txt. The following commands need Node.js 26 or later.
 //
 //   - make console: Formats the sources and rebuilds the bundle. Commit both.
 //   - make lint-console: Checks types, lints with Biome, and fails if the bundle is out of date.

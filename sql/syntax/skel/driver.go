@@ -36,6 +36,11 @@ func (v *number) Accept(visitor ast.Visitor) (ast.Node, bool) {
 	return visitor.Leave(n)
 }
 
+func (v *number) AcceptInPlace(visitor ast.InPlaceVisitor) bool {
+	visitor.Enter(v)
+	return visitor.Leave(v)
+}
+
 // marker is a ? in a skeleton: there is none, but the parser wants to know how to
 // make one.
 type marker struct{ number }

@@ -1,13 +1,13 @@
 // pg-boss installs its schema, adds a partition for each queue, works jobs, and cleans up.
 import assert from "node:assert/strict";
-import PgBoss from "pg-boss";
+import { PgBoss } from "pg-boss";
 
 const boss = new PgBoss({ host: process.env.PGHOST, supervise: false, schedule: false });
 boss.on("error", (error) => assert.fail(error));
 await boss.start();
 await boss.createQueue("dead");
-await boss.createQueue("mail", { retryLimit: 1, retryDelay: 0, deadLetter: "dead" });
-await boss.createQueue("short", { policy: "short" });
+await boss.createQueue("mail", { retryLimit: 1, retryDelay: 0, deadLetter: "dead", partition: true });
+await boss.createQueue("short", { policy: "short", partition: true });
 
 // The unique indexes of a queue's own partition enforce its policy.
 assert.ok(await boss.send("short", {}));
@@ -36,16 +36,16 @@ const work = async () => {
   }
 };
 const churn = async () => {
-  await boss.createQueue("brief");
+  await boss.createQueue("brief", { partition: true });
   await boss.deleteQueue("brief");
 };
 await Promise.all([work(), work(), work(), work(), churn()]);
 worked.sort((a, b) => a - b);
 assert.deepEqual(worked, numbers);
 
-await boss.maintain();
-assert.equal(await boss.getQueueSize("short"), 1);
-await boss.clearStorage();
-assert.equal(await boss.getQueueSize("short"), 0);
+await boss.supervise();
+assert.equal((await boss.findJobs("short")).length, 1);
+await boss.deleteAllJobs();
+assert.equal((await boss.findJobs("short")).length, 0);
 await boss.stop({ graceful: false });
 console.log("ok");

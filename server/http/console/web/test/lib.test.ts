@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EditorState } from "@codemirror/state";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toCsv } from "../src/lib/csv";
 import { formatBytes, formatCompact, formatDuration, formatTicks } from "../src/lib/format";
 import { isolatedPoints } from "../src/lib/gaps";

@@ -27,7 +27,7 @@ const token = new RegExp(
 function blockCommentEnd(text: string, offset: number): number {
   const delimiter = /\/\*|\*\//g;
   delimiter.lastIndex = offset;
-  for (let depth = 1; depth > 0; ) {
+  for (let depth = 1; depth > 0;) {
     const found = delimiter.exec(text);
     if (!found) return text.length;
     depth += found[0] === "/*" ? 1 : -1;

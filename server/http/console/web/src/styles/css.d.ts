@@ -1,0 +1,2 @@
+// The bundler collects the style sheets that a module imports. They export nothing.
+declare module "*.css" {}
