@@ -54,7 +54,9 @@ func IsAssigned(r rune) bool { return uint32(r) < firstGap || unicode.Is(Assigne
 func In(r rune, tables ...*unicode.RangeTable) bool { return unicode.In(r, tables...) && IsAssigned(r) }
 
 // IsLetterOrDigit reports whether r is a letter or a decimal digit.
-func IsLetterOrDigit(r rune) bool { return (unicode.IsLetter(r) || unicode.IsDigit(r)) && IsAssigned(r) }
+func IsLetterOrDigit(r rune) bool {
+	return (unicode.IsLetter(r) || unicode.IsDigit(r)) && IsAssigned(r)
+}
 
 // ToLower is unicode.ToLower.
 func ToLower(r rune) rune { return otherCase(r, unicode.ToLower(r)) }
