@@ -42,8 +42,8 @@ var turnEdits = []edit{
 	// What math/rand gives. The order of maps goes by the time instead, since how many are made depends on what pools have kept.
 	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 {\nif getg().bubble != nil {\nreturn nextOf(&turns.rand)\n}"},
 	{"runtime/rand.go", "func maps_rand() uint64 {", "func maps_rand() uint64 {\nif b := getg().bubble; b != nil {\nreturn scramble(turns.seed + uint64(b.now))\n}"},
-	{"runtime/alg.go", "uintptr(bootstrapRand())", "uintptr(scramble(uint64(i + 1)))"},
-	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
+	{"internal/runtime/maps/runtime_alg.go", "uintptr(bootstrapRand())", "uintptr(uint64(i+1) * 0x9e3779b97f4a7c15)"},
+	{"internal/runtime/maps/runtime_alg.go", "key[i] = bootstrapRand()", "key[i] = uint64(i+1) * 0x9e3779b97f4a7c15"},
 }
 
 // The edits fit the release of Go that they are for.
