@@ -59,6 +59,7 @@ func TestLoadOfEmptyTable(t *testing.T) {
 	t.Run("three nodes", func(t *testing.T) {
 		node := fastitest.NodeSpec{Args: flags}
 		c := fastitest.StartNodes(t, node, node, node)
+		fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes)) // a change of leader may end a transaction with 40001
 		testLoads(t, loader{t, c.Nodes[1].Connect(t)}, loader{t, c.Nodes[2].Connect(t)})
 	})
 }

@@ -5,6 +5,7 @@ import pg from "pg";
 
 const pgPool = new pg.Pool();
 pgPool.on("error", (error) => assert.fail(error));
+pgPool.on("connect", (client) => client.on("error", (error) => assert.fail(error)));
 const options = { pgPool, logger: new Logger(() => () => {}), noHandleSignals: true };
 const rows = async (text) => (await pgPool.query(text)).rows;
 
