@@ -20,10 +20,9 @@ func TestBacklogBeyondTheCache(t *testing.T) {
 	fastitest.Parallel(t)
 	c := fastitest.StartNodes(t, smallNode, smallNode, smallNode)
 	conn := c.Connect(t)
-	exec := func(sql string, args ...any) int64 {
-		tag, err := conn.Exec(t.Context(), sql, args...)
+	exec := func(sql string, args ...any) {
+		_, err := conn.Exec(t.Context(), sql, args...)
 		require.NoError(t, err, sql)
-		return tag.RowsAffected()
 	}
 	const backlog, batch = 12_000, 300
 	const produce = "INSERT INTO m SELECT md5(n::text), n, 0, repeat(md5(n::text), 8) FROM generate_series($1::int, $2) n"

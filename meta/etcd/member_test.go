@@ -85,7 +85,7 @@ func newMember(t *testing.T, name, ca string) *testMember {
 			require.NoError(t, m.Close())
 		}
 		require.NoError(t, server.Close())
-		<-served
+		_ = <-served
 	})
 	return m
 }
