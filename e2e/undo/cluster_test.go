@@ -74,8 +74,8 @@ func TestKills(t *testing.T) {
 		time.Sleep(time.Duration(1+round) * 550 * time.Millisecond) // the last rounds include a purge
 		require.Empty(t, stopped)
 		server.Kill()
-		_ = <-stopped
-		_ = <-stopped
+		require.Error(t, <-stopped)
+		require.Error(t, <-stopped)
 		checkDirectory(t, dir)
 		server = fastitest.Start(t, "--data", dir)
 		c = connect(t, server.DSN())

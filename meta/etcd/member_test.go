@@ -85,7 +85,7 @@ func newMember(t *testing.T, name, ca string) *testMember {
 			require.NoError(t, m.Close())
 		}
 		require.NoError(t, server.Close())
-		_ = <-served
+		require.ErrorIs(t, <-served, http.ErrServerClosed)
 	})
 	return m
 }
