@@ -200,7 +200,7 @@ deps:
 	@$(MAKE) --silent $(WEB_MODULES)
 
 # The release that make rollback goes back to. .ci/run reads this line.
-PREVIOUS_RELEASE = fd86d1b6
+PREVIOUS_RELEASE = a3638347
 
 include e2e/checks.mk
 include e2e/bench/bench.mk

@@ -22,9 +22,9 @@ const (
 	// MinLevel is the lowest level at which this program runs.
 	MinLevel = 14
 	// MaxLevel is the highest.
-	MaxLevel = 16
+	MaxLevel = 17
 	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
-	PreviousLevel = 15
+	PreviousLevel = 16
 
 	// LevelLockPurposes lets a request for row locks carry a purpose and a deadlock timeout. An earlier release would refuse it.
 	LevelLockPurposes = 16
@@ -55,6 +55,11 @@ const (
 	LevelTimeline = 16
 	// LevelBackupMarkers lets a node ask others whether they see a directory for backups. An earlier release lacks the call.
 	LevelBackupMarkers = 16
+
+	// LevelSenderMappings lets a table record how points map to its columns. An earlier release would forget that record.
+	LevelSenderMappings = 17
+	// LevelTableZones lets a table record the time zone of its local times. An earlier release would forget that zone.
+	LevelTableZones = 17
 )
 
 // Levels is the range of levels that a program supports.
