@@ -27,6 +27,7 @@ func TestClearedPasswordLocks(t *testing.T) {
 	}
 	require.Equal(t, http.StatusUnauthorized, c.status("/write?u=ann", "m v=1"))
 	require.Empty(t, c.login("user=postgres"))
+	root.run("ALTER ROLE postgres SET timezone = 'Europe/Berlin'", "ALTER ROLE postgres CONNECTION LIMIT 5") // neither says who may log in
 	root.run("ALTER ROLE ann PASSWORD 'b'", "ALTER ROLE fasti PASSWORD 'c'")
 	require.Empty(t, c.login("user=ann password=b"))
 	require.Equal(t, "28P01", c.login("user=postgres"))
@@ -91,12 +92,12 @@ func TestDuePayloadNeedsSelect(t *testing.T) {
 	}
 }
 
-// The clients of a database that has gone do not land in fasti.
-func TestFormerDatabase(t *testing.T) {
+// The clients of a database that does not exist yet, or has gone, do not land in fasti.
+func TestMissingDatabase(t *testing.T) {
 	c := start(t)
 	root := c.connect("")
 	root.run("CREATE ROLE ada LOGIN", "CREATE ROLE bea LOGIN")
-	require.Empty(t, c.login("user=ada dbname=ada"))
+	require.Equal(t, "3D000", c.login("user=ada dbname=ada"))
 	root.run("CREATE DATABASE ada", "DROP DATABASE ada", "CREATE DATABASE bea", "ALTER DATABASE bea RENAME TO old")
 	require.Equal(t, "3D000", c.login("user=ada dbname=ada"))
 	require.Equal(t, "3D000", c.login("user=bea dbname=bea"))

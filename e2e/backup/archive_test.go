@@ -215,12 +215,6 @@ func TestWhoMayArchive(t *testing.T) {
 	psql(t, dsn, "SET ROLE plain", "ALTER TABLE cpu SET (archive = '"+place+"')")
 	refuses(t, dsn, "no superuser has called", "SET ROLE plain; "+dropBefore(3))
 	require.NoDirExists(t, place)
-
-	held := fastitest.Start(t, "--in-memory", "--hold-level").DSN()
-	psql(t, held, createCPU)
-	refuses(t, held, "--hold-level", archiveTo("cpu", place))
-	refuses(t, held, "--hold-level", "ALTER TABLE cpu SET (archive = '"+place+"')")
-	require.NoDirExists(t, place)
 }
 
 // TestCopiesLeaveTheArchiveAlone copies a table with an archive in several ways. No copy drops a slice or

@@ -27,6 +27,7 @@ func TestHoldLevel(t *testing.T) {
 		requireOldAnswers(t, release14, s)
 		level14.requireWorks(t, s)
 		level14.requireUnreadChanges(t, s)
+		requireLevel16Refused(t, s)
 		require.InDelta(t, 14, s.Metric(t, "fasti_cluster_level"), 0)
 		require.InDelta(t, 1, s.Metric(t, "fasti_cluster_level_held"), 0)
 		fastitest.AwaitValue(t, s.DSN(), levelQuery, "14 true")
@@ -57,4 +58,24 @@ func TestHoldLevel(t *testing.T) {
 		require.ErrorContains(t, err, "this upgrade cannot be rolled back")
 		require.Equal(t, "fasti 1\n", readFile(t, dir, "FASTI"))
 	})
+}
+
+// requireLevel16Refused checks that a node which holds a lower level stores nothing that its previous release would misread.
+func requireLevel16Refused(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	c, place := s.Connect(t), filepath.Join(t.TempDir(), "place")
+	_, err := c.Exec(t.Context(), `CREATE SCHEMA held; SET search_path = held; CREATE TABLE m (ts timestamptz NOT NULL, sensor int, v int);
+		CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', ts), sensor, count(*) FROM m GROUP BY 1, 2 WITH NO DATA`)
+	require.NoError(t, err)
+	for _, sql := range []string{
+		"SELECT fasti.archive_slices('m', '" + place + "')",
+		"ALTER TABLE m SET (archive = '" + place + "')",
+		"CREATE TABLE bounded (id int PRIMARY KEY) WITH (max_size = '1MB')",
+		"ALTER MATERIALIZED VIEW hourly ADD peak int GENERATED ALWAYS AS (max(v)) STORED",
+		"ALTER TABLE m ALTER sensor TYPE bigint",
+	} {
+		_, err = c.Exec(t.Context(), sql)
+		require.Equal(t, "0A000", sqlstate(err), sql)
+	}
+	require.NoDirExists(t, place)
 }

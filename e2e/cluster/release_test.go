@@ -39,6 +39,9 @@ const release14 = "testdata/release14"
 // release15 has the data of release14, as commit fd86d1b6 has stored it.
 const release15 = "testdata/release15"
 
+// release16 has the data of release14, as commit a3638347 has stored it.
+const release16 = "testdata/release16"
+
 // A release is a fixture with the addresses of its cluster, and a check that may write.
 type release struct {
 	fixture, addressFormat string
@@ -54,6 +57,7 @@ var (
 	level13 = release{release13, "127.83.15.%d:20999", requireRelease13Works, true}
 	level14 = release{release14, "127.83.16.%d:19999", requireRelease14Works, true}
 	level15 = release{release15, "127.83.17.%d:18999", requireRelease14Works, true}
+	level16 = release{release16, "127.83.18.%d:17999", requireRelease14Works, true}
 )
 
 func TestRelease10Node(t *testing.T) {
@@ -144,6 +148,21 @@ func TestRelease15Cluster(t *testing.T) {
 func TestRelease15Backups(t *testing.T) {
 	gotest.Slow(t)
 	level15.testBackups(t)
+}
+
+func TestRelease16Node(t *testing.T) {
+	gotest.Slow(t)
+	level16.testNode(t)
+}
+
+func TestRelease16Cluster(t *testing.T) {
+	gotest.Slow(t)
+	level16.testCluster(t)
+}
+
+func TestRelease16Backups(t *testing.T) {
+	gotest.Slow(t)
+	level16.testBackups(t)
 }
 
 // A table that the release of level 13 has kept comes back, and the repaired due indexes pass fasti check.

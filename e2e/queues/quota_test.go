@@ -80,7 +80,6 @@ func TestQuotaCountsOwnRows(t *testing.T) {
 		require.Equal(t, "22023", attempt(t, conn, "ALTER TABLE messages SET (max_size = "+size+")"), size)
 	}
 	require.Equal(t, "0A000", attempt(t, conn, "CREATE TABLE parent (id int) PARTITION BY HASH (id) WITH (max_size = '1MB')"))
-	require.Equal(t, "0A000", attempt(t, fastitest.Start(t, "--in-memory", "--hold-level").Connect(t), create))
 }
 
 // Updates that lengthen rows count, and fail once the table is full. Leases go on, and shorter rows make room again.

@@ -302,12 +302,3 @@ func TestCopiesFollowChanges(t *testing.T) {
 			INSERT INTO m VALUES ('2020-01-01Z', 1, 1) -- 23514`)
 	}
 }
-
-// The previous release would keep the rows of the old query, so a node that holds the level refuses a new one.
-func TestChangeNeedsLevel(t *testing.T) {
-	gotest.Slow(t)
-	fastitest.Parallel(t)
-	script(t, fastitest.Start(t, "--in-memory", "--hold-level").Connect(t), telemetry+`
-		ALTER MATERIALIZED VIEW hourly ADD peak int GENERATED ALWAYS AS (max(v)) STORED -- 0A000
-		ALTER TABLE m ALTER sensor TYPE bigint -- 0A000`)
-}

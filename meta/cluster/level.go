@@ -29,9 +29,6 @@ const (
 	// LevelLockPurposes lets a request for row locks carry a purpose and a deadlock timeout. An earlier release would refuse it.
 	LevelLockPurposes = 16
 
-	// LevelFormerDatabases lets a role record that its database has gone. An earlier release would forget that.
-	LevelFormerDatabases = 16
-
 	// LevelLagMarks lets a node ask the oracle for the timestamp of a time. An earlier release lacks the call.
 	LevelLagMarks = 15
 

@@ -208,8 +208,6 @@ type Role struct {
 	Superuser, Inherit, CreateRole, CreateDB, Login, Replication, BypassRLS bool
 	// Limit is the connection limit, -1 for none.
 	Limit int
-	// HadDatabase says that the database with the role's name was dropped or renamed.
-	HadDatabase bool
 	// Password is the stored verifier, "" if the role has never had one, or LockedPassword.
 	Password string
 	// ValidUntil is the text of VALID UNTIL.
@@ -297,5 +295,6 @@ func (o *Object) Validate() error {
 }
 
 func (r *Role) flags() []*bool {
-	return []*bool{&r.Superuser, &r.Inherit, &r.CreateRole, &r.CreateDB, &r.Login, &r.Replication, &r.BypassRLS, &r.HadDatabase}
+	// Level 16 has stored an eighth flag, which is no longer read. A new flag must not take its place.
+	return []*bool{&r.Superuser, &r.Inherit, &r.CreateRole, &r.CreateDB, &r.Login, &r.Replication, &r.BypassRLS}
 }

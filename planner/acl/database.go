@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -228,17 +227,7 @@ func (b *binder) dropDatabase(s *ast.Drop) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.ObjectInUse, "cannot drop the currently open database")
 	}
 	c.DropObject(o.ID)
-	b.noteFormerDatabase(c, name)
 	return st, nil
-}
-
-// noteFormerDatabase keeps the clients of a role with that name from falling back to the default database.
-// The name postgres goes on meaning that one, because tools connect to it.
-func (b *binder) noteFormerDatabase(c *bound.Change, name string) {
-	role := b.View().Object(schema.RoleObject, "", name)
-	if role != nil && name != catalog.PostgresDatabase && b.RequireLevel(cluster.LevelFormerDatabases, "") == nil {
-		c.Object(role).Role.HadDatabase = true
-	}
 }
 
 func (b *binder) alterDatabase(s *ast.Alter) (*bound.Statement, error) {
@@ -263,7 +252,6 @@ func (b *binder) alterDatabase(s *ast.Alter) (*bound.Statement, error) {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "current database cannot be renamed")
 		}
 		o.Name = action.To
-		b.noteFormerDatabase(c, name)
 	case "OWNER":
 		if err := b.ChangeOwner(old.Owner, action.To, "", &o.Owner, &o.ACL, nil); err != nil {
 			return nil, err

@@ -230,7 +230,7 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 		return nil, resolve.PermissionError("permission denied")
 	}
 	// Whoever gives fasti a password takes the node for closed, and may not know of the second superuser.
-	if other := b.View().ObjectByID(schema.BootstrapRole); o.ID == schema.FastiRole && sets("PASSWORD") && other.Version == 0 && other.Role.Password == "" {
+	if other := b.View().ObjectByID(schema.BootstrapRole); o.ID == schema.FastiRole && sets("PASSWORD") && other.Role.Login && other.Role.Password == "" {
 		c.Object(other).Role.Password = schema.LockedPassword
 		st.Notice("superuser \"%s\" now needs a password too", other.Name)
 	}

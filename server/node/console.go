@@ -39,8 +39,8 @@ func (d consoleDatabase) Recheck(ctx context.Context, c pgwire.Credentials, proo
 	return d.c.wire.Recheck(ctx, c, proof)
 }
 
-func (d consoleDatabase) ResolveDatabase(name, user string) string {
-	return d.c.engine.ResolveDatabase(name, user)
+func (d consoleDatabase) ResolveDatabase(name string) string {
+	return d.c.engine.ResolveDatabase(name)
 }
 
 func (d consoleDatabase) Account(user string) auth.Account { return d.c.engine.Account(user) }

@@ -74,13 +74,9 @@ func (e *Engine) admit(ctx context.Context, user string) (*schema.Object, error)
 }
 
 // ResolveDatabase is pgwire.Options.ResolveDatabase.
-func (e *Engine) ResolveDatabase(name, user string) string {
-	view := e.Catalog.View()
-	if role := view.Object(schema.RoleObject, "", name); role != nil && role.Role.HadDatabase {
-		return name
-	}
-	// Clients send the user's name if they are given no database, and tools connect to postgres.
-	if (name == user || name == catalog.PostgresDatabase) && view.DatabaseNamed(name) == nil && view.DatabaseNamed(DefaultDatabase) != nil {
+func (e *Engine) ResolveDatabase(name string) string {
+	// A store of an early release has no database postgres, and the clients that name it have their tables in the default one.
+	if view := e.Catalog.View(); name == catalog.PostgresDatabase && view.DatabaseNamed(name) == nil && view.DatabaseNamed(DefaultDatabase) != nil {
 		return DefaultDatabase
 	}
 	return name

@@ -45,7 +45,7 @@ type Database interface {
 	// Connect returns a connection on which user logs in without a password, for the client with an address.
 	Connect(user string, client netip.AddrPort) (net.Conn, error)
 	// ResolveDatabase is pgwire.Options.ResolveDatabase.
-	ResolveDatabase(name, user string) string
+	ResolveDatabase(name string) string
 	// Cancel cancels the running statement of a connection.
 	Cancel(pid, secret uint32)
 	// Role returns a role from the node's current copy of the catalog, or nil.
@@ -143,7 +143,7 @@ func serveAPI(serve func(*call) error) http.Handler {
 
 // credentials describes the client of a call that uses a database, or the default one if the name is empty.
 func (h *Handler) credentials(c *call, db Database, user, database string) pgwire.Credentials {
-	database = db.ResolveDatabase(cmp.Or(database, catalog.DefaultDatabase), user)
+	database = db.ResolveDatabase(cmp.Or(database, catalog.DefaultDatabase))
 	audit.Identify(c.r.Context(), user, database)
 	return pgwire.Credentials{
 		User: user, Database: database, Client: admin.ClientOf(c.r), IsForwarded: admin.IsForwarded(c.r),

@@ -27,7 +27,7 @@ func (c *conn) login(startup *Startup) error {
 	// The rules must see the database that the session will really use. For a client that has authenticated
 	// elsewhere, they have seen it already.
 	if c.authenticated == "" || c.isBackground {
-		startup.Database = s.opts.ResolveDatabase(startup.Database, startup.User)
+		startup.Database = s.opts.ResolveDatabase(startup.Database)
 	}
 	account := s.opts.Account(startup.User)
 	var err error

@@ -54,7 +54,7 @@ type Options struct {
 	// without a password.
 	Account func(user string) auth.Account
 	// ResolveDatabase returns the database that a client gets when it asks for name. Default: that one.
-	ResolveDatabase func(name, user string) string
+	ResolveDatabase func(name string) string
 	// BeforeLogin, unless nil, is called before Account. An error refuses the client.
 	BeforeLogin func(context.Context) error
 	// Node keeps the process ids of this server apart from those of other nodes. Default 1.
@@ -108,7 +108,7 @@ func (o *Options) ensureDefaults() {
 		o.Throttle = auth.NewThrottle(0)
 	}
 	if o.ResolveDatabase == nil {
-		o.ResolveDatabase = func(name, _ string) string { return name }
+		o.ResolveDatabase = func(name string) string { return name }
 	}
 }
 

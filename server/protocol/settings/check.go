@@ -184,22 +184,36 @@ func formatMilliseconds(ms int64) string {
 	return "0"
 }
 
+// The parameters whose values are periods.
+const keepDroppedName, defaultGCTTLName = "fasti.keep_dropped", "fasti.default_gc_ttl"
+
 // period checks a duration that is written as an interval, as the options of tables are: '1h' or '1 hour'.
-// A month has 30 days.
 func period(name string) func(string) (string, error) {
 	return func(text string) (string, error) {
-		d, err := value.Parse(types.Of(types.Interval), text, value.Default())
-		if err != nil || policy.CheckUnit(name, text) != nil {
-			return "", Invalid(name, text).WithHint("Write an interval, such as '1 hour'.")
+		if policy.CheckUnit(name, text) != nil {
+			return "", errNoPeriod(name, text)
 		}
-		const day, maxMilliseconds = 86400e3, 100 * 366 * 86400e3
-		iv := vector.IntervalOf(d.W)
-		ms := (float64(iv.Months)*30+float64(iv.Days))*day + float64(iv.Micros)/1e3
-		if ms < 0 || ms > maxMilliseconds {
-			return "", Invalid(name, text).WithHint("The interval must be between 0 and 100 years.")
-		}
-		return formatMilliseconds(int64(math.Ceil(ms))), nil
+		return parsePeriod(name, text)
 	}
+}
+
+func errNoPeriod(name, text string) error {
+	return Invalid(name, text).WithHint("Write an interval, such as '1 hour'.")
+}
+
+// parsePeriod returns an interval as SHOW prints a duration. A month has 30 days, and a bare number means seconds.
+func parsePeriod(name, text string) (string, error) {
+	d, err := value.Parse(types.Of(types.Interval), text, value.Default())
+	if err != nil {
+		return "", errNoPeriod(name, text)
+	}
+	const day, maxMilliseconds = 86400e3, 100 * 366 * 86400e3
+	iv := vector.IntervalOf(d.W)
+	ms := (float64(iv.Months)*30+float64(iv.Days))*day + float64(iv.Micros)/1e3
+	if ms < 0 || ms > maxMilliseconds {
+		return "", Invalid(name, text).WithHint("The interval must be between 0 and 100 years.")
+	}
+	return formatMilliseconds(int64(math.Ceil(ms))), nil
 }
 
 // sizeUnits are the units of memory in bytes, the largest first.

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/server/protocol/settings"
 )
 
 func (r *Reader) defaultACLRows(e *emitter) error {
@@ -131,11 +132,20 @@ func (r *Reader) memberRows(e *emitter) error {
 	return nil
 }
 
+// shownSettings returns the settings of a role or a function in a form that a dump can set again.
+func shownSettings(stored []string) []string {
+	shown := make([]string, len(stored))
+	for i, setting := range stored {
+		shown[i] = settings.ShownStored(setting)
+	}
+	return shown
+}
+
 func (r *Reader) roleSettingRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.DatabaseObject) {
 		lists := map[schema.ObjectID][]string{}
 		for _, s := range o.Settings {
-			lists[s.Role] = append(lists[s.Role], s.Text)
+			lists[s.Role] = append(lists[s.Role], settings.ShownStored(s.Text))
 		}
 		for _, role := range slices.Sorted(maps.Keys(lists)) {
 			e.add(uint32(o.ID), uint32(role), lists[role])
@@ -143,7 +153,7 @@ func (r *Reader) roleSettingRows(e *emitter) error {
 	}
 	for _, o := range r.view.Objects(schema.RoleObject) {
 		if len(o.Role.Settings) > 0 {
-			e.add(0, uint32(o.ID), o.Role.Settings)
+			e.add(0, uint32(o.ID), shownSettings(o.Role.Settings))
 		}
 	}
 	return nil

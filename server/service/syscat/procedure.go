@@ -208,7 +208,7 @@ func (c *call) functionDefinition() (vector.Datum, error) {
 		b.WriteByte('\n')
 	}
 	if o := c.view.ObjectByID(schema.ObjectID(c.oid(0))); o != nil && o.Function != nil {
-		for _, setting := range o.Function.Settings {
+		for _, setting := range shownSettings(o.Function.Settings) {
 			b.WriteString(settingClause(setting))
 		}
 		if o.Function.Standard {

@@ -64,7 +64,7 @@ func (r *Reader) procedureRows(e *emitter) error {
 			vector.FloatDatum(float64(f.Cost)), vector.FloatDatum(float64(f.Rows)), variadic, kind, f.SecurityDefiner, f.Leakproof, f.Strict,
 			f.ReturnsSet, string(f.Volatility), string(f.Parallel), len(inputs), len(defaultTexts), f.Result.OID(), inputs,
 			valueIf(hasModes, all), valueIf(hasModes, modes), valueIf(strings.Join(names, "") != "", names),
-			textOrNil(strings.Join(defaultTexts, ", ")), source, textOrNil(standardBody), valueIf(len(f.Settings) > 0, f.Settings), r.acl(o.ACL))
+			textOrNil(strings.Join(defaultTexts, ", ")), source, textOrNil(standardBody), valueIf(len(f.Settings) > 0, shownSettings(f.Settings)), r.acl(o.ACL))
 	}
 	return nil
 }

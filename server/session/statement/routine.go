@@ -61,7 +61,15 @@ func (rs routineSession) PlanOptions(values *value.Settings) planner.Options {
 }
 
 func (rs routineSession) SetLocal(name, text string) error {
-	return rs.runner.Identity.Set(settings.Local, name, text)
+	err := rs.runner.Identity.Set(settings.Local, name, text)
+	if err == nil {
+		return nil
+	}
+	// The value was checked when the function was created, but perhaps by a release that was less strict.
+	if text, ok := rs.runner.Identity.readStored(name, text); ok {
+		return rs.runner.Identity.Set(settings.Local, name, text)
+	}
+	return nil
 }
 
 // BecomeRole makes a role the current one without checking membership.

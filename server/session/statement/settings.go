@@ -24,18 +24,10 @@ import (
 func (who *Identity) applyStartupSettings(database, role *schema.Object, parameters map[string]string) error {
 	for _, setting := range append([]string{"session_authorization=" + who.user}, settingsOf(database, role)...) {
 		name, text, _ := strings.Cut(setting, "=")
-		err := who.runner.Vars.Set(settings.Startup, name, text)
-		// An earlier release may have stored a value that it accepted and ignored. The role's programs would get
-		// other results than they ask for. Only a superuser is let in, who has to remove the value.
-		if refusal, ok := errors.AsType[*sqlerr.Error](err); ok && refusal.Code == sqlerr.FeatureNotSupported {
-			refusal = refusal.WithHint("Remove the setting with ALTER ROLE or ALTER DATABASE, and RESET %s.", name)
-			if err = refusal; role.Role.Superuser {
-				refusal.Severity, err = "WARNING", nil
-				who.runner.Notice(refusal)
+		if text, ok := who.readStored(name, text); ok {
+			if err := who.runner.Vars.Set(settings.Startup, name, text); err != nil {
+				return err
 			}
-		}
-		if err != nil {
-			return err
 		}
 	}
 	set := func(name, text string) error {
@@ -56,6 +48,18 @@ func (who *Identity) applyStartupSettings(database, role *schema.Object, paramet
 		}
 	}
 	return nil
+}
+
+// readStored returns the value to set for one that a role, a database or a function has stored. If this release
+// cannot use the value, the session goes on without it and gets a warning, as in PostgreSQL.
+func (who *Identity) readStored(name, stored string) (text string, ok bool) {
+	text, err := who.runner.Engine.Settings.ReadStored(name, stored)
+	if refusal, isRefused := errors.AsType[*sqlerr.Error](err); isRefused {
+		refusal = refusal.WithHint("The stored setting has no effect. Remove it with RESET %s in ALTER ROLE, ALTER DATABASE or ALTER FUNCTION.", name)
+		refusal.Severity = "WARNING"
+		who.runner.Notice(refusal)
+	}
+	return text, err == nil
 }
 
 // Setting is current_setting.

@@ -1,0 +1,1 @@
+\ir ../release14/data.sql
