@@ -15,11 +15,17 @@ import (
 //	<table.n>     a part of that table; with a digit, as in <table.n1>, it is the same throughout
 //	<table.qualified>  its name with its schema
 //	<table.cond>  the macro "cond", in which @ stands for the table
+//	<t1.cond>     the same for an alias; @@ stands for the next alias, t2, which a subquery takes
 //	<number>      a macro about no object
 //	<new.view>    a name for a view, which may be taken
 //	[[a~b]]       a for Fasti and b for PostgreSQL; see dialects
+//
+// A macro may use itself if it has a twin without recursion, such as "cond.leaf" for "cond".
 type generator struct {
 	random *rand.Rand
+	macros map[string]string
+	// depth is the number of recursive macros that are being expanded. At maxDepth, their twins stand in.
+	depth, maxDepth int
 	// prefix begins the names of the history's schemas and roles.
 	prefix  string
 	objects []*object
@@ -33,7 +39,7 @@ type generator struct {
 }
 
 func newGenerator(seed uint64) *generator {
-	return &generator{random: rand.New(rand.NewPCG(seed, 0)), prefix: fmt.Sprintf("h%d_", seed)}
+	return &generator{random: rand.New(rand.NewPCG(seed, 0)), macros: macros, prefix: fmt.Sprintf("h%d_", seed)}
 }
 
 func oneOf[T any](g *generator, list []T) (item T) {
@@ -95,10 +101,10 @@ func (g *generator) fill(key string) string {
 			g.chosen[key] = &object{name: g.expand(strings.ReplaceAll(`{@1|@2|@3|@4|@5|@6|"@ X"}`, "@", detail))}
 		}
 		return g.chosen[key].name
-	case macros[key] != "":
-		return g.expand(macros[key])
-	case macros[detail] != "":
-		return g.expand(strings.ReplaceAll(macros[detail], "@", subject))
+	case g.macros[key] != "":
+		return g.expandMacro(key, subject)
+	case g.macros[detail] != "":
+		return g.expandMacro(detail, subject)
 	}
 	o := g.choose(subject, subject, g.objects)
 	switch detail {
@@ -126,6 +132,20 @@ func (g *generator) fill(key string) string {
 		delete(g.chosen, key)
 	}
 	return g.choose(key, detail, o.parts).name
+}
+
+// expandMacro returns the text of a macro about a subject.
+func (g *generator) expandMacro(name, subject string) string {
+	template := g.macros[name]
+	if leaf, isRecursive := g.macros[name+".leaf"]; isRecursive {
+		if g.depth >= g.maxDepth {
+			template = leaf
+		}
+		g.depth++
+		defer func() { g.depth-- }()
+	}
+	next := subject[:len(subject)-1] + string(subject[len(subject)-1]+1)
+	return g.expand(strings.NewReplacer("@@", next, "@", subject).Replace(template))
 }
 
 func withoutDigit(s string) string { return strings.TrimRight(s, "0123456789") }

@@ -1,6 +1,7 @@
 package histories
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,4 +30,21 @@ func TestTemplates(t *testing.T) {
 			require.Equal(t, sql, second.expand(s.template))
 		}
 	}
+}
+
+// TestNestedTemplates expands the recursive grammar. It must end, leave no placeholder, and nest subqueries.
+func TestNestedTemplates(t *testing.T) {
+	g := newNestedGenerator(1)
+	var deepest string
+	for range 500 {
+		sql := g.statement("<statement>")
+		require.NotEmpty(t, sql)
+		require.NotRegexp(t, `[{}|@]|<[a-z]`, sql)
+		require.NotContains(t, withLiterals(sql, g.arguments(sql)), "$")
+		require.NotContains(t, withParameters(sql), parameter)
+		if strings.Contains(sql, " t4 ") {
+			deepest = sql
+		}
+	}
+	require.NotEmpty(t, deepest)
 }
