@@ -108,24 +108,30 @@ func (w backupWorker) mark(ctx context.Context, p place.Place, location string) 
 	return nil
 }
 
-// checkMarked fails if the place is a directory, and not the one that mark has prepared.
-func (n *Node) checkMarked(ctx context.Context, location string) error {
-	if !filepath.IsAbs(location) {
-		return nil
-	}
+// openMarked opens a place. It fails if that is a directory, and not the one that mark has prepared.
+func (n *Node) openMarked(ctx context.Context, location string) (place.Place, error) {
 	p, err := place.Open(ctx, location, place.S3Options{})
-	if err != nil {
-		return err
+	if err != nil || !filepath.IsAbs(location) {
+		return p, err
 	}
-	defer p.Close()
-	return archive.CheckMarked(ctx, p, n.cluster.View().ClusterID())
+	if err := archive.CheckMarked(ctx, p, n.cluster.View().ClusterID()); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// checkMarked returns the error of openMarked.
+func (n *Node) checkMarked(ctx context.Context, location string) error {
+	p, err := n.openMarked(ctx, location)
+	if err == nil {
+		p.Close()
+	}
+	return err
 }
 
 func (w backupWorker) LastToken(ctx context.Context, location string) (string, error) {
-	if err := w.n.checkMarked(ctx, location); err != nil {
-		return "", err
-	}
-	p, err := place.Open(ctx, location, place.S3Options{})
+	p, err := w.n.openMarked(ctx, location)
 	if err != nil {
 		return "", err
 	}
@@ -134,7 +140,7 @@ func (w backupWorker) LastToken(ctx context.Context, location string) (string, e
 }
 
 func (w backupWorker) LeaveToken(ctx context.Context, location, token string) error {
-	p, err := place.Open(ctx, location, place.S3Options{})
+	p, err := w.n.openMarked(ctx, location)
 	if err != nil {
 		return err
 	}
@@ -143,7 +149,7 @@ func (w backupWorker) LeaveToken(ctx context.Context, location, token string) er
 }
 
 func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Backup, error) {
-	p, err := place.Open(ctx, location, place.S3Options{})
+	p, err := w.n.openMarked(ctx, location)
 	if err != nil {
 		return schedule.Backup{}, err
 	}
@@ -170,7 +176,7 @@ func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Bac
 }
 
 func (w backupWorker) Prune(ctx context.Context, location string, e schedule.Expiry) (int, error) {
-	p, err := place.Open(ctx, location, place.S3Options{})
+	p, err := w.n.openMarked(ctx, location)
 	if err != nil {
 		return 0, err
 	}

@@ -58,6 +58,10 @@ func (s *Service) writePiece(ctx context.Context, f *folder, t *schema.Table, st
 	}); err != nil {
 		return nil, err
 	}
+	// The files count only if the place is still the one that has the label.
+	if _, err := f.readLabel(ctx, f.Place); err != nil {
+		return nil, err
+	}
 	done := starts[:len(starts)-len(rest)]
 	p.From, p.Before, p.Digest, p.Files, p.Bytes = done[0], endOf(t, done), digestOf(done), int(w.files.Load()), w.bytes.Load()
 	for _, former := range outdated {

@@ -79,18 +79,24 @@ func open(ctx context.Context, r *record) (*folder, error) {
 	}
 	probe, cancel := context.WithTimeoutCause(ctx, probeTimeout, fmt.Errorf("%s has not answered for %v", r.Place, probeTimeout))
 	defer cancel()
-	label, err := shelf.ReadLabel(probe, p, r.Folder)
+	label, err := r.readLabel(probe, p)
+	if err != nil {
+		p.Close()
+		return nil, err
+	}
+	return &folder{Place: p, record: r, label: label}, nil
+}
+
+// readLabel returns the label of the folder, or fails if the folder is no longer that of r.
+func (r *record) readLabel(ctx context.Context, p place.Place) (shelf.Label, error) {
+	label, err := shelf.ReadLabel(ctx, p, r.Folder)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%s is gone; mount its storage on this node, or call fasti.archive_slices again", r.path())
 	case err == nil && !r.owns(label):
 		err = fmt.Errorf("another table or a copy of this cluster has taken over %s", r.path())
 	}
-	if err != nil {
-		p.Close()
-		return nil, err
-	}
-	return &folder{Place: p, record: r, label: label}, nil
+	return label, err
 }
 
 func (r *record) owns(l shelf.Label) bool { return l.Token == r.Token && l.Pass <= r.Pass }

@@ -63,7 +63,7 @@ func Open(ctx context.Context, location string, o S3Options) (Place, error) {
 	scheme, rest, isURL := strings.Cut(location, "://")
 	switch {
 	case !isURL:
-		return impatient{directory(location)}, nil
+		return impatient{&pinned{directory: directory(location)}}, nil
 	case scheme == "s3":
 		return openS3(ctx, rest, o, defaultPatience())
 	}
