@@ -1,46 +1,75 @@
 package isolation
 
 import (
-	"strings"
+	"context"
+	"fmt"
 	"testing"
+	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/internal/gotest"
 )
 
-// Each statement that makes an option name a timestamp without time zone warns once that it is read as UTC.
-func TestWarnsOfLocalDeadlines(t *testing.T) {
+// Retention, row expiry and wake-ups compare a timestamp without time zone with the clock of its
+// table's zone. The test writes local times in zones on both sides of UTC.
+func TestLocalTimes(t *testing.T) {
 	gotest.Slow(t)
 	fastitest.Parallel(t)
-	config, err := pgconn.ParseConfig(fastitest.Start(t, "--in-memory").DSN())
-	require.NoError(t, err)
-	var warned []string
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
-		if n.Severity == "WARNING" && strings.Contains(n.Message, "UTC") {
-			warned = append(warned, strings.Fields(n.Message)[0])
-		}
-	}
-	conn, err := pgconn.ConnectConfig(t.Context(), config)
+	conn, err := pgx.Connect(t.Context(), fastitest.Start(t, "--in-memory").DSN())
 	require.NoError(t, err)
 	defer conn.Close(t.Context())
-	for _, step := range [][2]string{
-		{"CREATE TABLE t (id int PRIMARY KEY, a timestamp, b timestamptz) WITH (due_column = 'a', ttl_column = 'b')", "due_column"},
-		{"ALTER TABLE t RENAME a TO c; ALTER TABLE t ADD d int", ""},
-		{"ALTER TABLE t ADD e timestamp, ADD f timestamptz; ALTER TABLE t SET (ttl_column = 'f')", ""},
-		{"ALTER TABLE t ALTER b TYPE timestamp", ""},
-	} {
-		warned = nil
-		require.NoError(t, conn.Exec(t.Context(), step[0]).Close())
-		require.Equal(t, step[1], strings.Join(warned, " "), step[0])
+	run := func(statements ...string) {
+		t.Helper()
+		for _, sql := range statements {
+			require.NoError(t, conn.PgConn().Exec(t.Context(), sql).Close(), sql)
+		}
 	}
-	for _, sql := range []string{
-		"ALTER TABLE t SET (ttl_column = 'c')", "ALTER TABLE t ALTER f TYPE timestamp", "CREATE TABLE u (a timestamp) WITH (ttl_column = 'a')",
-		"SET TIME ZONE 'America/New_York'; ALTER TABLE t SET (due_column = 'e')",
-	} {
-		require.ErrorContains(t, conn.Exec(t.Context(), sql).Close(), "22023", sql)
+	ages := func() (list []int32) {
+		t.Helper()
+		require.NoError(t, conn.QueryRow(t.Context(), "SELECT array_agg(age ORDER BY age) FROM t").Scan(&list))
+		return list
 	}
-	require.NoError(t, conn.Exec(t.Context(), "SET TIME ZONE 'America/New_York'; ALTER TABLE t SET (ttl_column = 'b', ttl_zone = 'UTC')").Close())
+	const create = "CREATE TABLE t (ts timestamp NOT NULL, age int)"
+	const fill = "INSERT INTO t SELECT now() - h * interval '1 hour', h FROM unnest('{0,4,9}'::int[]) h"
+	for _, c := range []struct{ setUp, zone string }{
+		{"SET timezone = 'America/Los_Angeles';" + create + "WITH (retention = '6 hours')", "America/Los_Angeles"},
+		{"SET TIME ZONE -8;" + create + "; ALTER TABLE t SET (retention = '6 hours')", "-8"},
+		{"SET timezone = 'Pacific/Honolulu';" + create + "; SELECT create_hypertable('t', 'ts', chunk_time_interval => interval '15 minutes');" +
+			"SELECT add_retention_policy('t', interval '6 hours')", "Pacific/Honolulu"},
+		{"SET timezone = 'Asia/Tokyo';" + create + "WITH (retention = '6 hours')", "UTC"},
+		{create + "WITH (retention = '6 hours', time_zone = 'asia/tokyo')", "Asia/Tokyo"},
+		{create + "WITH (retention = '6 hours'); ALTER DATABASE fasti SET timezone = 'America/Denver'", "America/Denver"},
+		{create + "WITH (retention = '6 hours'); ALTER ROLE fasti SET TIME ZONE -11", "-11"},
+	} {
+		run(c.setUp, "SET timezone = '"+c.zone+"'", fill, "VACUUM t")
+		require.Equal(t, []int32{0, 4}, ages(), c.setUp)
+		run("DROP TABLE t", "SET timezone = 'UTC'")
+	}
+
+	_, err = conn.Exec(t.Context(), create+"WITH (ttl_column = 'ts')")
+	require.ErrorContains(t, err, "has no time zone")
+	for _, zone := range []string{"America/Los_Angeles", "Europe/Berlin"} {
+		run(fmt.Sprintf("%s WITH (ttl_column = 'ts', time_zone = '%s')", create, zone), "SET timezone = '"+zone+"'",
+			"INSERT INTO t SELECT now() - m * interval '1 minute', m FROM unnest('{-90,90}'::int[]) m", "SET timezone = 'UTC'")
+		require.Equal(t, []int32{-90}, ages(), zone)
+		run("DROP TABLE t")
+	}
+	for i, option := range []string{", time_zone = 'Asia/Tokyo'", ""} {
+		table := fmt.Sprint("jobs", i)
+		run("SET timezone = 'UTC'", "CREATE TABLE "+table+" (at timestamp) WITH (due_column = 'at'"+option+")",
+			"SET timezone = 'Asia/Tokyo'", "LISTEN "+table+"_due", "INSERT INTO "+table+" VALUES (now() + interval '0.2 seconds')")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		for channel := ""; channel != table+"_due"; {
+			n, err := conn.WaitForNotification(ctx)
+			require.NoError(t, err, table)
+			channel = n.Channel
+		}
+		cancel()
+	}
+	var channels []string
+	require.NoError(t, conn.QueryRow(t.Context(), "SELECT array(SELECT pg_listening_channels())").Scan(&channels))
+	require.Equal(t, []string{"jobs0_due", "jobs1_due"}, channels)
 }

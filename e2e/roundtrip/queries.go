@@ -81,7 +81,7 @@ var databaseQueries = []query{
 		WHERE objoid >= 16384 AND classoid <> 'pg_namespace'::regclass AND relpersistence IS DISTINCT FROM 't'
 		AND (classoid <> 'pg_constraint'::regclass OR objoid IN (SELECT oid FROM pg_constraint WHERE connamespace IN ` + userSchemas + `))`},
 	{"table options", both, `SELECT table_schema, table_name, time_column, slice, max_rows, partitions, partition_by, primary_key,
-		retention, gc_ttl, due_column, due_by, due_unit, ttl_column, ttl_unit, time_unit, partition_stripe, retention_paused, merge_after, max_size
+		retention, gc_ttl, due_column, due_by, due_unit, ttl_column, ttl_unit, time_unit, partition_stripe, retention_paused, merge_after, max_size, time_zone
 		FROM fasti.tables WHERE table_schema !~ '^pg_'`},
 	// A dump keeps an order through its option or its index, and not the order that a dropped index has left.
 	{"sort order", backup, `SELECT table_schema, table_name, order_by FROM fasti.tables WHERE table_schema !~ '^pg_'`},

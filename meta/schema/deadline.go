@@ -3,6 +3,7 @@ package schema
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -29,8 +30,10 @@ type Deadline struct {
 	// Column is the column's ordinal. By is the ordinal of the due_by column, or -1.
 	Column, By int
 	// Unit is the number of nanoseconds per unit of an integer column, which counts from the Unix
-	// epoch. It is 0 for a timestamp column. A timestamp without time zone is read as UTC.
+	// epoch. It is 0 for a timestamp column.
 	Unit int64
+	// Zone is Table.Zone for a timestamp without time zone. If it is "", the column is read as UTC.
+	Zone string
 }
 
 // Due returns the table's due_column, if it has that option.
@@ -79,7 +82,7 @@ func (t *Table) TTL() (Deadline, bool) { return t.Deadline(TTLIndex) }
 func (t *Table) Deadline(p IndexPurpose) (Deadline, bool) {
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Purpose == p {
-			d := Deadline{Index: x, Column: x.Keys[0].Column, By: -1, Unit: x.Unit}
+			d := Deadline{Index: x, Column: x.Keys[0].Column, By: -1, Unit: x.Unit, Zone: t.zoneOf(x.Keys[0].Column)}
 			if len(x.Keys) > 1 {
 				d.By = x.Keys[1].Column
 			}
@@ -95,18 +98,25 @@ const unixTo2000 = 946_684_800_000_000
 // Reached returns the greatest value of the column whose time has come at an instant, which is
 // given in µs since the Unix epoch and must be between the years 1970 and 2262.
 func (d Deadline) Reached(unixMicros int64) int64 {
-	if d.Unit == 0 {
-		return unixMicros - unixTo2000
+	if d.Unit != 0 {
+		return unixMicros * 1000 / d.Unit
 	}
-	return unixMicros * 1000 / d.Unit
+	if d.Zone != "" {
+		zone, _ := LoadZone(d.Zone)
+		unixMicros = WallClock(time.UnixMicro(unixMicros), zone).UnixMicro()
+	}
+	return unixMicros - unixTo2000
 }
 
 // UnixMicros returns the first µs since the Unix epoch at which a value of the column is reached.
 // The result is 0 for values before the epoch, and math.MaxInt64 for those that would overflow.
 func (d Deadline) UnixMicros(value int64) int64 {
 	switch {
-	case d.Unit == 0 && value > math.MaxInt64-unixTo2000:
+	case d.Unit == 0 && value > math.MaxInt64-2*unixTo2000: // which leaves room for a zone's offset
 		return math.MaxInt64
+	case d.Zone != "" && value > -unixTo2000:
+		zone, _ := LoadZone(d.Zone)
+		return max(instantOf(time.UnixMicro(value+unixTo2000), zone).UnixMicro(), 0)
 	case d.Unit == 0:
 		return max(value+unixTo2000, 0)
 	case value <= 0:

@@ -150,6 +150,7 @@ func (t *Table) fields(c *codec, formers int) {
 	repeated(c, 117, &t.RowSecurity.Policies, (*RowPolicy).fields)
 	signed(c, 80, &t.RetentionMonths)
 	c.text(250, &t.Archive)
+	c.text(270, &t.Zone)
 	repeated(c, 81, &t.Policies, (*Policy).fields)
 	// A table has a DeclaredLayout if it has either of its fields.
 	var declared DeclaredLayout

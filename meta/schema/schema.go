@@ -181,6 +181,9 @@ type Table struct {
 	// RetentionMonths says how many calendar months the retention was given with. Retention includes
 	// a NominalMonth for each; see RetainedFrom.
 	RetentionMonths int32
+	// Zone is the option time_zone: the name of the zone in which the table's dates and timestamps
+	// without time zone are compared with the clock. It is "" if nobody knows that; see zone.go.
+	Zone string
 	// Archive is the place that must have the rows of a slice before the slice is dropped, or "". It only
 	// holds slices back. The permission to write there is stored outside the catalog, so no copy gets it.
 	Archive string

@@ -77,7 +77,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	if err := recheckDeadlines(t); err != nil {
 		return nil, err
 	}
-	if err := b.checkLocalDeadlines(st, r.Table, t); err != nil {
+	if err := b.settleZone(st, r.Table, t); err != nil {
 		return nil, err
 	}
 	if err := b.retypeRollups(c, b.altered.rollups); err != nil {

@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/physical"
@@ -10,8 +9,8 @@ import (
 
 // binder binds one statement that changes definitions.
 type binder struct {
-	// confirmsUTC says for which of due_column and ttl_column the statement names the zone.
-	confirmsUTC [schema.TTLIndex + 1]bool
+	// namesZone says that the statement has the option time_zone, which a low cluster level does not store.
+	namesZone bool
 	*bind.Binder
 	// altered collects what the actions of ALTER TABLE do with the table's rows.
 	altered *alterRows

@@ -1,10 +1,8 @@
 package ddl
 
 import (
-	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/meta/schema"
@@ -96,11 +94,6 @@ func (b *binder) setDeadline(t *schema.Table, p schema.IndexPurpose, given map[s
 		return sqlerr.New(sqlerr.InvalidParameterValue, "options \"due_column\" and \"due_by\" must name different columns")
 	case p == schema.DueIndex && schema.TemporaryNamespace(t.Namespace):
 		return sqlerr.NotSupported("option \"due_column\" of a temporary table")
-	}
-	if v := given["zone"]; v != nil {
-		if b.confirmsUTC[p] = strings.EqualFold(v.text, "UTC"); !b.confirmsUTC[p] {
-			return sqlerr.NotSupported("option \"%s_zone\" other than 'UTC'", prefix).WithHint("Use the type timestamptz.").At(v.pos)
-		}
 	}
 	if v, ok := given["unit"]; v != nil {
 		if d.Unit = map[string]int64{"s": 1e9, "ms": 1e6, "us": 1e3, "ns": 1}[strings.ToLower(v.text)]; d.Unit == 0 {
@@ -205,47 +198,6 @@ func recheckDeadlines(t *schema.Table) error {
 		}
 	}
 	return nil
-}
-
-// checkLocalDeadlines checks the options of t that have come to name a timestamp without time zone, which is read
-// as UTC. old is nil for a new table. Unless the statement confirms that zone, it is refused, because the
-// zones of the writers may differ from the session's. A due_column loses no rows, and gets a warning in UTC instead.
-func (b *binder) checkLocalDeadlines(st *bound.Statement, old, t *schema.Table) error {
-	localColumn := func(t *schema.Table, p schema.IndexPurpose) schema.Column {
-		if t != nil {
-			if d, ok := t.Deadline(p); ok && t.Columns[d.Column].Type.ID == types.Timestamp {
-				return t.Columns[d.Column]
-			}
-		}
-		return schema.Column{}
-	}
-	for _, p := range deadlinePurposes() {
-		c := localColumn(t, p)
-		if c.Name == "" || localColumn(old, p).Name != "" && localColumn(old, p).ID == c.ID || b.confirmsUTC[p] {
-			continue
-		}
-		effect := "expire too early west of UTC, and too late east of it"
-		if p == schema.DueIndex {
-			effect = "are announced too often west of UTC, and too late east of it"
-		}
-		w := sqlerr.New(sqlerr.Warning, "%s_column \"%s\" has no time zone, so it is read as UTC", optionPrefix(p), c.Name).
-			WithDetail("Rows with local times %s.", effect).WithHint("Use the type timestamptz, or write now() AT TIME ZONE 'UTC'.")
-		if !b.loadsDump() && (p == schema.TTLIndex || b.writesLocalTimes()) { // an earlier dump does not name the zone
-			w.Code = sqlerr.InvalidParameterValue
-			return w.WithHint("Use the type timestamptz. If the rows have times in UTC, add the option %s_zone = 'UTC'.", optionPrefix(p))
-		}
-		w.Severity = "WARNING"
-		st.Notices = append(st.Notices, w)
-	}
-	return nil
-}
-
-// writesLocalTimes reports whether now() would give a timestamp column another time than that of UTC, in some season.
-func (b *binder) writesLocalTimes() bool {
-	return slices.ContainsFunc([]time.Month{time.January, time.July}, func(month time.Month) bool {
-		_, offset := time.Date(2025, month, 1, 0, 0, 0, 0, cmp.Or(b.Options.Values.Zone, time.UTC)).Zone()
-		return offset != 0
-	})
 }
 
 // releaseDeadlineColumn lets DROP COLUMN drop column i. That resets the options which name the column,

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -190,8 +189,12 @@ var allOptions = []tableOption{
 	deadlineColumnOption("ttl_column", schema.TTLIndex, func(d schema.Deadline) int { return d.Column }),
 	deadlineUnitOption("ttl_unit", schema.TTLIndex),
 	deadlineIndexOption("ttl_index", schema.TTLIndex),
-	deadlineZoneOption("due_zone", schema.DueIndex),
-	deadlineZoneOption("ttl_zone", schema.TTLIndex),
+	zoneOption("time_zone", "text", func(t *schema.Table) (string, bool) { return t.Zone, t.Zone != "" }),
+	// These two are older names. A dump writes ttl_zone for a table whose rows expire in UTC without a stored zone.
+	zoneOption("due_zone", "", func(*schema.Table) (string, bool) { return "", false }),
+	zoneOption("ttl_zone", "", func(t *schema.Table) (string, bool) {
+		return "UTC", t.Zone == "" && localDeadline(t, schema.TTLIndex) != nil
+	}),
 	{
 		name: "merge_after", kind: plainOption, column: "interval", apply: (*binder).mergeAfter,
 		clear: func(t *schema.Table, _ bool) { t.MergeAfter = 0 },
@@ -240,13 +243,11 @@ func deadlineUnitOption(name string, p schema.IndexPurpose) tableOption {
 	}}
 }
 
-// deadlineZoneOption describes the option that confirms the zone of a timestamp. It is not stored, because the
-// zone is always UTC.
-func deadlineZoneOption(name string, p schema.IndexPurpose) tableOption {
-	return tableOption{name: name, kind: deadlineOption, text: func(t *schema.Table) (string, bool) {
-		d, ok := t.Deadline(p)
-		return "UTC", ok && t.Columns[d.Column].Type.ID == types.Timestamp
-	}}
+func zoneOption(name, column string, text func(*schema.Table) (string, bool)) tableOption {
+	return tableOption{
+		name: name, kind: plainOption, column: column, text: text, ofRollups: column != "",
+		apply: (*binder).zone, clear: func(t *schema.Table, _ bool) { t.Zone = "" },
+	}
 }
 
 // deadlineIndexOption describes the option that names the index. A dump also has a CREATE INDEX with

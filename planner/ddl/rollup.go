@@ -160,6 +160,7 @@ func (b *binder) rollupRows(o *schema.Object, def bind.RollupDefinition) (*schem
 	t := &schema.Table{
 		Columns: slices.Clone(o.View.Columns), Time: def.BucketColumn, TimeUnit: source.TimeUnit, UnitUnknown: source.UnitUnknown,
 		Origin: source.Origin, FixedOrigin: source.FixedOrigin, MaxRows: defaultMaxRows, Partitions: 1, History: source.History,
+		Zone: source.Zone,
 	}
 	for _, c := range t.Columns {
 		if c.Type.IsPseudo() {
@@ -249,7 +250,9 @@ func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schem
 	if len(ofTable) == 0 {
 		return nil
 	}
-	return b.alterTable(c, st, rows, &ast.AlterAction{Kind: "SET", Options: ofTable})
+	err := b.alterTable(c, st, rows, &ast.AlterAction{Kind: "SET", Options: ofTable})
+	b.assumeZone(rows)
+	return err
 }
 
 // rollupRowsOf begins to alter the table of the continuous aggregate o.

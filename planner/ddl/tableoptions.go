@@ -157,7 +157,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	if err := CheckTimeChosen(t, "retention"); err != nil && t.Retention != 0 && !b.loadsDump() {
 		return err
 	}
-	if err := b.checkLocalDeadlines(st, nil, t); err != nil || seen["gc_ttl"] {
+	if err := b.settleZone(st, nil, t); err != nil || seen["gc_ttl"] {
 		return err
 	}
 	return b.defaultHistory(t)

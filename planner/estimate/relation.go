@@ -207,7 +207,7 @@ func (r Relation) shareOf(cond expr.Expr) float64 {
 			}
 			return 1
 		}
-		if c.Func == function.Unexpired {
+		if c.Func == function.Unexpired || c.Func == function.UnexpiredInZone {
 			return 1 // expired rows are soon removed, so nearly all rows pass
 		}
 		if x, array, ok := equalsAny(c); ok {

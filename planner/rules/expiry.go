@@ -25,5 +25,9 @@ func HideExpired(n logical.Node) logical.Node {
 	column := s.Out[slices.Index(s.Ordinals, ttl.Column)].Ref()
 	unit := expr.Const{Value: vector.IntDatum(ttl.Unit), T: types.Of(types.Int8)}
 	unexpired := expr.Call{Func: function.Unexpired, Args: []expr.Expr{column, unit}, T: expr.Bool}
+	if ttl.Zone != "" && ttl.Zone != "UTC" {
+		zone := expr.Const{Value: vector.StringDatum(ttl.Zone), T: types.Of(types.Text)}
+		unexpired.Func, unexpired.Args = function.UnexpiredInZone, append(unexpired.Args, zone)
+	}
 	return &logical.Filter{Input: s, Conds: []expr.Expr{unexpired}}
 }

@@ -43,6 +43,7 @@ func (n *Node) applyRetention(ctx context.Context, c *coordinator, t *schema.Tab
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", w.Message).WithHint("%s", w.Hint)
 	}
 	now, err := n.clock.Confirmed()
+	now = policy.RetentionTime(c.catalog.View(), t, now, c.engine.Rollups.Values.Zones)
 	if err == nil && jobs.IsScheduled(ctx) {
 		now, err = c.engine.Rollups.ExpiryTime(ctx, t, now)
 	}

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"strings"
+
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -13,6 +15,25 @@ import (
 
 // Listening reports whether the session listens on a channel.
 func (s *Session) Listening() bool { return s.runner.Notifications.IsListening() }
+
+// listen is LISTEN. In a zone east of UTC, it also tells the timers of a due column about that zone.
+func (s *Session) listen(channel string) error {
+	if due.IsEastOfUTC(s.runner.ValueFormat().Zone) && due.MayBeChannel(channel) {
+		if err := s.runner.Notifications.Listen(channel + due.EastSuffix); err != nil {
+			return err
+		}
+	}
+	return s.runner.Notifications.Listen(channel)
+}
+
+func (s *Session) unlisten(channel string) error {
+	if due.MayBeChannel(channel) {
+		if err := s.runner.Notifications.Unlisten(channel + due.EastSuffix); err != nil {
+			return err
+		}
+	}
+	return s.runner.Notifications.Unlisten(channel)
+}
 
 // Deliver sends the notifications that are waiting.
 func (s *Session) Deliver(w *pgwire.Writer) {
@@ -87,6 +108,9 @@ func (s *Session) queueUsage(*op.Context, []vector.Datum) (vector.Datum, error) 
 // listeningChannels is pg_listening_channels.
 func (s *Session) listeningChannels(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
 	for _, channel := range s.runner.Notifications.Channels() {
+		if strings.HasSuffix(channel, due.EastSuffix) {
+			continue
+		}
 		if err := add([]vector.Datum{vector.StringDatum(channel)}); err != nil {
 			return err
 		}

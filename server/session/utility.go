@@ -97,10 +97,10 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 		}
 	case *ast.Listen:
 		if err = s.checkUnrestricted(p); err == nil {
-			tag, err = "LISTEN", s.runner.Notifications.Listen(st.Channel)
+			tag, err = "LISTEN", s.listen(st.Channel)
 		}
 	case *ast.Unlisten:
-		tag, err = "UNLISTEN", s.runner.Notifications.Unlisten(st.Channel)
+		tag, err = "UNLISTEN", s.unlisten(st.Channel)
 	case *ast.Notify:
 		tag, err = "NOTIFY", s.runner.Notifications.Notify(st.Channel, st.Payload)
 	case *ast.NoOp:

@@ -36,6 +36,7 @@ fasti_as_domain(any) any n t
 fasti_violates_domain(bool,text,text,text,text) bool n
 fasti_any_element(bool,any,text) bool
 fasti_unexpired(any,int8) bool s n t
+fasti_unexpired(any,int8,text) bool s n t
 fasti_policy_violation(text) bool v
 num_nulls(any...) int4 n t
 num_nonnulls(any...) int4 n t
@@ -89,6 +90,9 @@ const PolicyViolation ID = "fasti_policy_violation(text)"
 // Unexpired reports whether a row with the given value in its table's ttl_column is still visible to
 // the statement. The second argument is the column's schema.Deadline.Unit.
 const Unexpired ID = "fasti_unexpired(any,int8)"
+
+// UnexpiredInZone is Unexpired for a column with a schema.Deadline.Zone, which is the third argument.
+const UnexpiredInZone ID = "fasti_unexpired(any,int8,text)"
 
 // JSONBKey returns a jsonb in a form whose bytes are the same for all equal values. Indexes store it.
 const JSONBKey ID = "fasti_jsonb_key(jsonb)"

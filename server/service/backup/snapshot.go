@@ -132,7 +132,7 @@ func (s *Snapshot) Signature(t *schema.Table) string {
 	fmt.Fprintln(h, s.Cluster.ClusterID(), t.Storage(), t.Time, t.TimeUnit, t.Origin, t.Width)
 	// Resetting ttl_column or changing its unit shows expired rows again, without a commit to their slices.
 	if ttl, expires := t.TTL(); expires {
-		fmt.Fprintln(h, "ttl", ttl.Index.ID, ttl.Unit)
+		fmt.Fprintln(h, "ttl"+ttl.Zone, ttl.Index.ID, ttl.Unit)
 	}
 	for _, c := range t.Columns {
 		fmt.Fprintf(h, "%d %s %v\n", c.ID, typeSignature(c.Type, true), c.Missing)

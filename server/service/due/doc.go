@@ -40,7 +40,7 @@
 // is what a lease does. Otherwise the timer waits until the row is free and looks it up (locked.go).
 // Of locks that it cannot list, it knows only the transaction, and catches up when that releases any.
 //
-// A column of the type timestamp gets further announcements, for consumers west of UTC (zones.go).
+// A timestamp column of a table without a time_zone gets further announcements, for consumers in other zones (zones.go).
 //
 // # Catching up
 //

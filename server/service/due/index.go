@@ -27,8 +27,10 @@ type dueIndex struct {
 	table, storage, id schema.TableID
 	purpose            schema.IndexPurpose
 	channel            string
-	clock              schema.Deadline // only its Unit is set
+	clock              schema.Deadline // only its Unit and Zone are set
 	timeType           types.Type
+	// lacksZone says that the column has local times, but the table has no time_zone; see zones.go.
+	lacksZone bool
 	// isByFirst says that the entries begin with the due_by value, and not with the due time.
 	hasBy, isByFirst bool
 	byType           types.Type
@@ -53,13 +55,23 @@ func indexOf(t *schema.Table, purpose schema.IndexPurpose) (dueIndex, bool) {
 	}
 	x := dueIndex{
 		table: t.ID, storage: t.Storage(), id: stored.ID, purpose: purpose, isByFirst: stored.Keys[0].Column == d.By,
-		clock: schema.Deadline{Unit: d.Unit}, timeType: t.Columns[d.Column].Type,
-		channel: notify.ChannelPrefix(t.Database) + Channel(t),
+		clock: schema.Deadline{Unit: d.Unit, Zone: d.Zone}, timeType: t.Columns[d.Column].Type,
+		lacksZone: t.Columns[d.Column].IsLocal() && d.Zone == "",
+		channel:   notify.ChannelPrefix(t.Database) + Channel(t),
 	}
 	if d.By >= 0 {
 		x.hasBy, x.byType = true, t.Columns[d.By].Type
 	}
 	return x, true
+}
+
+// asStored returns x as indexOf does, without the zone that listeners have given it.
+func (x *dueIndex) asStored() dueIndex {
+	stored := *x
+	if stored.lacksZone {
+		stored.clock.Zone = ""
+	}
+	return stored
 }
 
 // truncate cuts s to at most n bytes, between two characters.

@@ -75,7 +75,7 @@ func (r *reader) readAt(ctx context.Context, m *moment, f func(*snapshot) error)
 			return err
 		}
 		table := view.TableByID(r.index.table)
-		if x, ok := indexOf(table, r.index.purpose); !ok || x != r.index {
+		if x, ok := indexOf(table, r.index.purpose); !ok || x != r.index.asStored() {
 			return errTableChanged
 		}
 		if _, err := r.group.TableBarrier(replica.WithVouched(ctx, m.vouched), ts, r.index.storage); errors.Is(err, replica.ErrTooOld) {

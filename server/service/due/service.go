@@ -3,6 +3,8 @@ package due
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,7 +121,9 @@ func (s *Service) ListenersChanged(channel string) {
 func (s *Service) wakeUp() { background.Signal(s.wake) }
 
 // Announces reports whether a channel is that of a table with a due_column. It does not block.
-func (s *Service) Announces(channel string) bool { return (*s.byChannel.Load())[channel] != nil }
+func (s *Service) Announces(channel string) bool {
+	return (*s.byChannel.Load())[strings.TrimSuffix(channel, EastSuffix)] != nil
+}
 
 // newSupervisor returns the job that keeps the timers in line with the leaders, the listeners and the catalog.
 func (s *Service) newSupervisor() func(context.Context) {
@@ -128,7 +132,9 @@ func (s *Service) newSupervisor() func(context.Context) {
 	rev := int64(-1)
 	return func(ctx context.Context) {
 		s.followLeaders(ctx)
-		s.followListeners()
+		if s.followListeners() {
+			rev = -1
+		}
 		for _, l := range s.led {
 			l.followMoves()
 		}
@@ -187,8 +193,9 @@ func (s *Service) followLeaders(ctx context.Context) {
 	}
 }
 
-// followListeners starts, stops or catches up the timers of the channels that have changed.
-func (s *Service) followListeners() {
+// followListeners starts, stops or catches up the timers of the channels that have changed. It reports
+// whether a timer may need another clock, which followCatalog gives it.
+func (s *Service) followListeners() (zonesChanged bool) {
 	s.mu.Lock()
 	changed := s.changed
 	s.changed = map[string]bool{}
@@ -197,7 +204,11 @@ func (s *Service) followListeners() {
 		for _, x := range (*s.byChannel.Load())[channel] {
 			s.setWanted(x, s.opts.HasListener(channel))
 		}
+		if name, isEast := strings.CutSuffix(channel, EastSuffix); isEast {
+			zonesChanged = zonesChanged || slices.ContainsFunc((*s.byChannel.Load())[name], func(x *trackedIndex) bool { return x.lacksZone })
+		}
 	}
+	return zonesChanged
 }
 
 // followCatalog tracks the indexes of a view. It leaves the timers of unchanged indexes alone.
@@ -212,6 +223,9 @@ func (s *Service) followCatalog(view *catalog.View) {
 			index, ok := indexOf(t, purpose)
 			if !ok || purpose == schema.TTLIndex && t.Temporary != 0 {
 				continue
+			}
+			if purpose == schema.DueIndex && index.lacksZone && s.opts.HasListener(index.channel+EastSuffix) {
+				index.clock.Zone = easternmostZone
 			}
 			x := old[index.id]
 			if x == nil || x.dueIndex != index {

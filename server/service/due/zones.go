@@ -2,17 +2,41 @@ package due
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
-
-	"github.com/dejaq/fasti/meta/types"
+	"unicode/utf8"
 )
 
-// The timer reads a timestamp without time zone as UTC. West of UTC, a consumer that compares the column
-// with now() finds such a row due only some hours later. The timer does not know the consumers' zones. So it
-// announces a row that is still there again at each offset that a zone can have.
+// A table may have a timestamp as its due column, but no time_zone. Each consumer then compares the column with
+// now() in its own zone, which the timer does not know. So the timer goes by a clock that is behind none of theirs,
+// and announces a row that is still there again at each offset that a zone can have. That clock is UTC, unless a
+// session east of UTC listens.
+
+// EastSuffix follows the name of a table's channel in a second subscription of a session whose zone is east of UTC.
+// It lets the timers on all nodes know of such listeners. No SQL identifier can contain it.
+const EastSuffix = "\x00east"
+
+// easternmostZone is 14 hours ahead of UTC.
+const easternmostZone = "Etc/GMT-14"
+
+// IsEastOfUTC reports whether a zone, which may be nil, is ahead of UTC in some season.
+func IsEastOfUTC(zone *time.Location) bool {
+	return zone != nil && slices.ContainsFunc([]time.Month{time.January, time.July}, func(month time.Month) bool {
+		_, offset := time.Date(2025, month, 1, 0, 0, 0, 0, zone).Zone()
+		return offset > 0
+	})
+}
+
+// MayBeChannel reports whether Channel can return a name, which it may have cut between two characters.
+func MayBeChannel(name string) bool {
+	return strings.HasSuffix(name, "_due") || len(name) > maxChannel-utf8.UTFMax
+}
 
 const (
-	// Every zone's offset is a multiple of zoneStep, and none is further west than maxZoneOffset. Both are in µs.
+	// Every zone's offset is a multiple of zoneStep, and none is further west of UTC than maxZoneOffset,
+	// or further east than maxEastOffset. All are in µs.
+	maxEastOffset = int64(14 * time.Hour / time.Microsecond)
 	zoneStep      = int64(15 * time.Minute / time.Microsecond)
 	maxZoneOffset = int64(12 * time.Hour / time.Microsecond)
 	// A pass visits all overdue values, so it rests for zonePauseFactor times its own duration, up to maxZonePause.
@@ -32,7 +56,7 @@ type zonePasses struct {
 
 // followZones schedules a pass, because rows were announced. The caller holds mu.
 func (t *timer) followZones() {
-	if t.index.timeType.ID != types.Timestamp || t.zones.isWanted {
+	if !t.index.lacksZone || t.zones.isWanted {
 		return
 	}
 	if t.zones.isWanted = true; t.zones.reached == 0 {
@@ -52,7 +76,7 @@ func (t *timer) scheduleZonePass(wait time.Duration) {
 	}
 }
 
-// announceInZones announces the rows that have fallen due in some zone west of UTC since the last pass.
+// announceInZones announces the rows that have fallen due in some zone west of the timer's since the last pass.
 func (t *timer) announceInZones(ctx context.Context) error {
 	began, now := time.Now(), t.firstUnsettled(0)-1
 	t.mu.Lock()
@@ -93,12 +117,16 @@ func (t *timer) announceInZones(ctx context.Context) error {
 }
 
 // announceRunInZones announces the entries of a run that some offset moves into (last, now]. earliest is
-// as in eachRun. It returns the first later time to which an offset moves an entry that is due in UTC, or never.
+// as in eachRun. It returns the first later time to which an offset moves an entry that is due by the timer's clock, or never.
 func (t *timer) announceRunInZones(ctx context.Context, s *snapshot, out *announcer, r run, earliest, last, now int64) (next int64, err error) {
 	next = never
 	reached := max(now, t.now())
+	largest := maxZoneOffset
+	if t.index.clock.Zone == easternmostZone {
+		largest += maxEastOffset
+	}
 	// From the largest offset to the smallest, at is the first entry that the offset moves beyond last.
-	for offset, at := maxZoneOffset, earliest; offset > 0 && at <= reached; offset -= zoneStep {
+	for offset, at := largest, earliest; offset > 0 && at <= reached; offset -= zoneStep {
 		if at <= last-offset {
 			if at, err = s.first(r, last-offset+1, reached+1); err != nil {
 				return 0, err

@@ -41,10 +41,10 @@ const (
 // instant. The table must have a ttl_column.
 func Condition(t *schema.Table, at time.Time) string {
 	ttl, _ := t.TTL()
-	// A timestamp without time zone ignores the offset, and so is compared as UTC.
-	limit := at.UTC().Format("'2006-01-02 15:04:05.000000+00'")
-	if ttl.Unit != 0 {
-		limit = strconv.FormatInt(ttl.Reached(at.UnixMicro()), 10)
+	reached := ttl.Reached(at.UnixMicro())
+	limit := strconv.FormatInt(reached, 10)
+	if ttl.Unit == 0 { // a timestamp without time zone ignores the offset
+		limit = time.UnixMicro(reached + vector.EpochUnixMicro).UTC().Format("'2006-01-02 15:04:05.000000+00'")
 	}
 	return "t." + lex.QuoteIdent(t.Columns[ttl.Column].Name) + " <= " + limit
 }

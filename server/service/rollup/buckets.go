@@ -155,6 +155,11 @@ func instantOf(t *schema.Table, unixMicros int64) int64 {
 	return addSaturating(unixMicros, -vector.EpochUnixMicro)
 }
 
+// present returns the clock's time in the µs by which the slices of t count.
+func (s *Service) present(t *schema.Table) int64 {
+	return instantOf(t, t.Present(s.Clock()).UnixMicro())
+}
+
 // TimeAt returns the first value of the time column of t that is not before an instant, which is
 // in the µs by which slices count.
 func TimeAt(t *schema.Table, instant int64) int64 { return timesOf(t, instant, math.MaxInt64).from }

@@ -103,7 +103,7 @@ func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID) *drop {
 	keepsOlder := slices.ContainsFunc(s.DB.Retention.List(t, math.MinInt64, first), hasRows)
 	// A table that loses its oldest slices although they lie in the future does not go by the clock.
 	// It may hold a simulation, for example.
-	now := instantOf(t, s.Clock().UnixMicro())
+	now := s.present(t)
 	hasOwnTime := t.UnitUnknown || first > now && !keepsOlder && slices.ContainsFunc(s.DB.Retention.List(t, end, math.MaxInt64), hasRows)
 	if !hasOwnTime {
 		d.past = timesOf(t, math.MinInt64, now)

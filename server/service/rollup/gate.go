@@ -205,7 +205,7 @@ func (s *Service) LateRows(ctx context.Context, t *schema.Table) (check func(us 
 func (g *gate) protectedUntil(l *limit, isSweep bool) int64 {
 	switch {
 	case l.startOffset > 0:
-		return addSaturating(instantOf(g.source, g.service.Clock().UnixMicro()), -l.startOffset)
+		return addSaturating(g.service.present(g.source), -l.startOffset)
 	case isSweep && !l.hasPolicy:
 		return math.MaxInt64
 	}

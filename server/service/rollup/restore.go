@@ -147,7 +147,7 @@ func (c *change) past() span {
 	if c.source.UnitUnknown {
 		return c.buckets.all
 	}
-	return c.buckets.inside(timesOf(c.source, math.MinInt64, instantOf(c.source, c.service.Clock().UnixMicro())))
+	return c.buckets.inside(timesOf(c.source, math.MinInt64, c.service.present(c.source)))
 }
 
 // gapsOfSource returns the times at which the relation that the query divides into buckets has no rows, and

@@ -64,7 +64,7 @@ func dueTime(d schema.Deadline, at int64) vector.Datum {
 	switch {
 	case at == math.MaxInt64:
 		return vector.NullDatum
-	case d.Unit == 0:
+	case d.Unit == 0 && (d.Zone == "" || at < 0):
 		return number(at)
 	}
 	// An integer can stand for a time that no timestamptz has.

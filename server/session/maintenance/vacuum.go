@@ -76,7 +76,7 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 			r.Notice(statement.Warning(sqlerr.Code(err), "old rows of \""+t.Name+"\" stay for now --- no other node confirms the time"))
 			continue
 		}
-		_, err = r.Engine.DB.Retention.Expire(ctx, t.ID, r.Engine.Catalog.Table, now)
+		_, err = r.Engine.DB.Retention.Expire(ctx, t.ID, r.Engine.Catalog.Table, policy.RetentionTime(a.View, t, now, nil))
 		switch {
 		case errors.Is(err, txn.ErrBusy):
 			w := sqlerr.New(sqlerr.LockNotAvailable, "old rows of \"%s\" stay for now --- it is being written", t.Name)

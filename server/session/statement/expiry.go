@@ -105,7 +105,7 @@ func (r *Runner) tablesToPurge(p *Plan) (tables []*schema.Table) {
 		}
 		was, expired := before.TTL()
 		now, expires := after.TTL()
-		if expired && (readsRows || !expires || was.Unit != now.Unit || before.Columns[was.Column].ID != after.Columns[now.Column].ID) {
+		if expired && (readsRows || !expires || was.Unit != now.Unit || was.Zone != now.Zone || before.Columns[was.Column].ID != after.Columns[now.Column].ID) {
 			tables = append(tables, before)
 		}
 	}

@@ -79,7 +79,8 @@ func timeEntries() kernel.Table {
 		"to_date(text,text)":      kernel.Bound(bindToDate),
 		"to_timestamp(text,text)": kernel.Bound(bindToTimestamp),
 
-		function.Unexpired: kernel.Bulk(kernelUnexpired),
+		function.Unexpired:       kernel.Bulk(kernelUnexpired),
+		function.UnexpiredInZone: kernel.Bulk(kernelUnexpired),
 
 		"now()":                   kernel.Bulk(kernelNow),
 		"transaction_timestamp()": kernel.Bulk(kernelNow),

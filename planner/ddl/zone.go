@@ -1,0 +1,83 @@
+package ddl
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// zone applies the option time_zone.
+func (b *binder) zone(t *schema.Table, v *option) error {
+	zone, ok := b.Options.Values.Zones.Load(v.text)
+	if ok {
+		_, ok = schema.LoadZone(zone.String())
+	}
+	if !ok {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"time_zone\": %s", v.text).
+			WithHint("Name a time zone, such as 'UTC' or 'America/New_York'.").At(v.pos)
+	}
+	b.namesZone = true
+	err := b.RequireLevel(cluster.LevelTableZones, "a time_zone other than 'UTC'")
+	if err == nil {
+		t.Zone = zone.String()
+	} else if zone.String() != "UTC" { // which is how a table without a zone is read
+		return err
+	}
+	return nil
+}
+
+// localDeadline returns the due or ttl column of t if that has no time zone, and otherwise nil. t may be nil.
+func localDeadline(t *schema.Table, p schema.IndexPurpose) *schema.Column {
+	if t != nil {
+		if d, ok := t.Deadline(p); ok && t.Columns[d.Column].IsLocal() {
+			return &t.Columns[d.Column]
+		}
+	}
+	return nil
+}
+
+// settleZone runs after all options of t are set. old is nil for a new table. Rows must expire on
+// the second, so a ttl_column needs a named zone: the writers' zones may differ from the session's.
+func (b *binder) settleZone(st *bound.Statement, old, t *schema.Table) error {
+	c, was := localDeadline(t, schema.TTLIndex), localDeadline(old, schema.TTLIndex)
+	switch {
+	case c == nil || t.Zone != "" || b.namesZone:
+	case was != nil && was.ID == c.ID && old.Zone == "": // an earlier release has had UTC confirmed
+	case b.loadsDump(): // the dump of an early release does not name the zone
+		st.Notice("ttl_column \"%s\" has no time zone, so it is read as UTC", c.Name)
+	default:
+		return sqlerr.New(sqlerr.InvalidParameterValue, "ttl_column \"%s\" has no time zone", c.Name).
+			WithHint("Use the type timestamptz, or name the zone of its values, as in time_zone = 'UTC'.")
+	}
+	if old == nil || old.Retention != t.Retention || old.Sliced() && !old.Columns[old.Time].IsLocal() {
+		b.assumeZone(t)
+	}
+	return nil
+}
+
+// assumeZone gives a table with a retention and local times the session's zone, if that is ever behind UTC.
+// A zone that is ahead must be named, because it would drop rows early if they are in UTC after all.
+func (b *binder) assumeZone(t *schema.Table) {
+	// A guess must not change the meaning of another column.
+	hasDeadline := localDeadline(t, schema.DueIndex) != nil || localDeadline(t, schema.TTLIndex) != nil
+	if t.Zone != "" || t.Retention == 0 || !t.Sliced() || !t.Columns[t.Time].IsLocal() || hasDeadline ||
+		b.RequireLevel(cluster.LevelTableZones, "") != nil {
+		return
+	}
+	zone := cmp.Or(b.Options.Values.Zone, time.UTC)
+	_, winter := time.Date(2025, time.January, 1, 0, 0, 0, 0, zone).Zone()
+	_, summer := time.Date(2025, time.July, 1, 0, 0, 0, 0, zone).Zone()
+	behind := -min(winter, summer)
+	if behind <= 0 {
+		return
+	}
+	t.Zone = zone.String()
+	if _, isKnown := schema.LoadZone(t.Zone); !isKnown { // it is an offset or a POSIX rule
+		t.Zone = fmt.Sprintf("Etc/GMT+%d", min(12, (behind+3599)/3600))
+	}
+}
