@@ -112,57 +112,38 @@ func TestPointWithoutTag(t *testing.T) {
 	}
 }
 
-// TestMarkOfTag checks that a tag's column keeps its comment, and that the tag is rejected if the role cannot mark it.
-func TestMarkOfTag(t *testing.T) {
-	gotest.Slow(t)
-	c := start(t)
-	c.exec(`CREATE TABLE m (time timestamptz, sensor int, rack int, PRIMARY KEY (sensor, time)); COMMENT ON COLUMN m.rack IS 'it''s a\b';
-		CREATE ROLE agent LOGIN; GRANT SELECT, INSERT, UPDATE ON m TO agent`)
-	answer := c.post(400, "/write?u=agent", "m,rack=1 sensor=1i 1\nm sensor=2i 1")
-	require.Contains(t, answer, "[tag] in its column's comment")
-	require.Contains(t, answer, "stored=1 dropped=1")
-	c.post(204, "/write", "m,rack=1 sensor=1i 1")
-	c.expect("SELECT col_description('m'::regclass, 3)", `it's a\b [tag]`)
-	c.post(204, "/write?u=agent", "m,rack=1 sensor=1i 1\nm,rack=3 sensor=3i 1\nm sensor=2i 1")
-	for _, line := range []string{"m sensor=1i 1", "m sensor=1i,rack=2i 1"} {
-		require.Contains(t, c.post(400, "/write?u=agent", line), "other tags")
-	}
-	c.expect("SELECT sensor, rack FROM m ORDER BY 1", "1|1", "2|", "3|3")
-}
-
-// TestTagsWithOneValue sends two tags that their column takes for equal, in both orders and together, in the key and
-// outside it. One point is stored, and the other is rejected.
+// TestTagsWithOneValue sends two spellings of a tag, in the key and outside it. They are one series if they are
+// the same value, and the second is rejected if its column would round it.
 func TestTagsWithOneValue(t *testing.T) {
 	gotest.Slow(t)
 	c := start(t)
 	c.exec("CREATE EXTENSION citext; CREATE DOMAIN whole AS numeric(3,0)")
-	for _, test := range [][3]string{
-		{"numeric(3,0)", "1", "1.4"},
-		{"whole", "1", "1.2"},
-		{"numeric", "1.0", "1.00"},
-		{"varchar(2)", "ab", `ab\ `},
-		{"char(3)", "ab", `ab\ `},
-		{"citext", "a", "A"},
-		{"int", "7", "07"},
-		{"bool", "true", "t"},
-		{"real", "0.1", "0.10000000001"},
-		{"date", "2026-01-01", "2026-01-01T10:00:00"},
+	for _, test := range []struct {
+		typ, first, second string
+		status             int
+	}{
+		{"numeric(3,0)", "1", "1.4", 400},
+		{"whole", "1", "1.2", 400},
+		{"varchar(2)", "ab", `ab\ `, 400},
+		{"real", "0.1", "0.10000000001", 400},
+		{"date", "2026-01-01", "2026-01-01T10:00:00", 400},
+		{"numeric", "1.0", "1.00", 204},
+		{"numeric(3,2)", "1.5", "1.50", 204},
+		{"char(3)", "ab", `ab\ `, 204},
+		{"citext", "a", "A", 204},
+		{"int", "7", "07", 204},
+		{"bool", "true", "True", 204},
+		{"uuid", "0a1b2c3d-0000-4000-8000-00000000000f", "0A1B2C3D-0000-4000-8000-00000000000F", 204},
 	} {
 		for _, key := range []string{"tag, time", "time"} {
-			c.exec(fmt.Sprintf("DROP TABLE IF EXISTS m; CREATE TABLE m (time timestamptz, tag %s, v float8, PRIMARY KEY (%s))", test[0], key))
-			line := func(i, second int) string { return fmt.Sprintf("m,tag=%s v=%d %d\n", test[i], i, second) }
-			var stored []string
-			for _, at := range [][2]int{{1, 1}, {2, 1}, {2, 2}, {1, 2}} {
-				status, answer, err := c.send("POST", "/write?precision=s", line(at[0], at[1]))
-				require.NoError(t, err)
-				require.Contains(t, []int{204, 400}, status, answer)
-				if status == 204 {
-					stored = append(stored, fmt.Sprintf("%d|%d", at[1], at[0]))
-				}
+			c.exec(fmt.Sprintf("DROP TABLE IF EXISTS m; CREATE TABLE m (time timestamptz, tag %s, v float8, w float8, PRIMARY KEY (%s))", test.typ, key))
+			line := func(tag, field string, second int) string {
+				return fmt.Sprintf("m,tag=%s %s=1 %d\n", tag, field, second)
 			}
-			require.Len(t, stored, 2, "%v (%s)", test, key)
-			c.expect("SELECT extract(epoch FROM time)::int, v FROM m ORDER BY 1", stored...)
-			require.Contains(t, c.post(400, "/write?precision=s", line(1, 3)+line(2, 3)), "stored=1 dropped=1", test)
+			c.post(204, "/write?precision=s", line(test.first, "v", 1))
+			c.post(test.status, "/write?precision=s", line(test.second, "w", 1))
+			c.post(test.status, "/write?precision=s", line(test.first, "v", 2)+line(test.second, "w", 2))
+			c.expect("SELECT count(*), count(v), count(w) FROM m", map[int]string{204: "2|2|2", 400: "2|2|0"}[test.status])
 		}
 	}
 }
@@ -215,8 +196,11 @@ func TestTableFillsDuringRequest(t *testing.T) {
 	c.exec("ALTER TABLE one SET (max_size = '1B')")
 	c.exec("ANALYZE") // publishes the sizes
 	require.Contains(t, c.post(503, "/write", many("log")+"small v=1 1000"), "max_size")
-	require.Contains(t, c.post(400, "/write", many("log")+"parted v=1 1000\nparted v=2 2000"), "stored=60001 dropped=1")
-	c.expect("SELECT count(*), (SELECT count(*) FROM log), (SELECT count(*) FROM parted) FROM small", "60000|60000|2")
+	request := many("log") + "parted v=1 1000\nparted v=2 2000"
+	require.Contains(t, c.post(503, "/write", request), "max_size")
+	c.exec("ALTER TABLE one RESET (max_size)")
+	c.post(204, "/write", request)
+	c.expect("SELECT count(*), (SELECT count(*) FROM log), (SELECT count(*) FROM parted) FROM small", "60000|60000|3")
 }
 
 // TestOldPoints sends points that neither the table nor a continuous aggregate would keep. Only those are rejected.

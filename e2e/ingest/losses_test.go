@@ -74,9 +74,7 @@ func TestManySetsOfDefaults(t *testing.T) {
 		fmt.Fprintln(&body, "", set)
 	}
 	c.exec("CREATE TABLE m (time timestamptz PRIMARY KEY, v float8" + definition.String() + ")")
-	c.post(400, "/api/v3/write_lp?precision=s&accept_partial=false", body.String())
-	c.expect("SELECT count(*) FROM m", "0")
-	c.post(204, "/write?precision=s", body.String())
+	c.post(204, "/api/v3/write_lp?precision=s&accept_partial=false", body.String())
 	c.expect("SELECT count(*), sum(c0), sum(c10) FROM m", "2048|8192|8192")
 }
 

@@ -57,7 +57,7 @@ func TestDiscardedParts(t *testing.T) {
 	require.Equal(t, "exemplars=2, metadata=1", discarded("/api/v1/write", body))
 	require.Empty(t, discarded(api+"write", compress(at(2, 1, "m"))))
 
-	require.JSONEq(t, `{"partialSuccess":{"rejectedDataPoints":"0","errorMessage":"discarded: exemplars=1, resource_attributes=1"}}`,
+	require.JSONEq(t, `{"partialSuccess":{"rejectedDataPoints":"0","errorMessage":"discarded: exemplars=1"}}`,
 		c.otlp(`"attributes":[{"key":"host","value":{"stringValue":"a"}}]`, `{"name":"g","gauge":{"dataPoints":[{"asInt":"1","exemplars":[{}]}]}}`))
 	require.Regexp(t, `has no value.*3 counts for 1 bounds.*"rejectedDataPoints":"2"`, c.otlp("", `{"name":"g","gauge":{"dataPoints":[{}]}},
 		{"name":"h","histogram":{"dataPoints":[{"explicitBounds":[1],"bucketCounts":[1,2,3]}]}}`))

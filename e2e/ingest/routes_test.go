@@ -61,8 +61,8 @@ func TestPanelsWithoutEngine(t *testing.T) {
 	}
 }
 
-// TestOTLPSenders sends one counter from two workers without an instance ID. They must be told that they
-// collide, unless the worker is promoted to a label. A worker that takes over from another is no collision.
+// TestOTLPSenders sends one counter from two workers without an instance ID. Workers that differ in an attribute
+// have their own series. Others must be told that they collide, unless one takes over from the other.
 func TestOTLPSenders(t *testing.T) {
 	gotest.Slow(t)
 	send := func(c client, host string, start, second, value int64) string {
@@ -76,11 +76,11 @@ func TestOTLPSenders(t *testing.T) {
 	c := connect(t, s)
 	require.JSONEq(t, "{}", send(c, "a", 1, 10, 1000))
 	require.JSONEq(t, "{}", send(c, "a", 1, 20, 1001))
-	require.Contains(t, send(c, "b", 1, 21, 1), "collisions=1")
-	require.JSONEq(t, "{}", send(c, "c", 25, 30, 1))
-	require.Contains(t, send(c, "c", 26, 31, 1), "collisions=1", "only the start time differs")
-	require.Contains(t, send(c, "d", 0, 32, 1), "collisions=1", "there is no start time")
-	s.AwaitScrape(t, "three collisions", func(metrics map[string]float64) bool { return metrics["fasti_ingest_collisions_total"] == 3 })
+	require.JSONEq(t, "{}", send(c, "b", 1, 21, 1))
+	require.JSONEq(t, "{}", send(c, "b", 25, 30, 1))
+	require.Contains(t, send(c, "b", 26, 31, 1), "collisions=1", "only the start time differs")
+	s.AwaitMetrics(t, map[string]float64{"fasti_ingest_collisions_total": 1})
+	c.expectScalar("sum(orders_total * on (otel_resource) target_info{worker_name='a'})", 31, "1001")
 
 	for promoted, more := range map[string]string{"zone, worker.name": "", "*": `,"service_name":"shop"`} {
 		c = connect(t, fastitest.Start(t, "--in-memory", "--otlp-promote-resource-attributes", promoted))

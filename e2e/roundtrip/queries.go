@@ -87,7 +87,7 @@ var databaseQueries = []query{
 	{"sort order", backup, `SELECT table_schema, table_name, order_by FROM fasti.tables WHERE table_schema !~ '^pg_'`},
 	// An origin that nobody chose is the time of creation. Only a chosen one is among the options.
 	{"table option", both, `SELECT oid::regclass, item FROM pg_class, unnest(reloptions) item
-		WHERE item ~ '^(origin|order_by|time_unit|retention_paused)=' AND relkind = 'r' AND relnamespace IN ` + userSchemas},
+		WHERE item ~ '^(origin|order_by|time_unit|retention_paused|influx_database|measurement|point_time|tag_columns|field_columns)=' AND relkind = 'r' AND relnamespace IN ` + userSchemas},
 	{"hypertable", both, `SELECT hypertable_schema, hypertable_name FROM timescaledb_information.hypertables WHERE hypertable_schema !~ '^pg_'`},
 	{"procedure job", both, `SELECT proc_schema, proc_name, owner, scheduled, schedule_interval, initial_start, max_retries, config
 		FROM timescaledb_information.jobs WHERE hypertable_name IS NULL`},

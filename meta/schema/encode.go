@@ -49,6 +49,7 @@ func decodeTable(src []byte, formers int) (*Table, error) {
 		}
 	}
 	t.UnitUnknown = t.UnitUnknown && t.TimeUnit == 1
+	t.adoptComments()
 	if err := t.Validate(); err != nil {
 		return nil, fmt.Errorf("table: %w: %w", ErrCorrupt, err)
 	}
@@ -150,6 +151,9 @@ func (t *Table) fields(c *codec, formers int) {
 	repeated(c, 117, &t.RowSecurity.Policies, (*RowPolicy).fields)
 	signed(c, 80, &t.RetentionMonths)
 	c.text(250, &t.Archive)
+	c.text(280, &t.Mapping.Origin)
+	c.text(281, &t.Mapping.Measurement)
+	c.flag(282, &t.Mapping.IsRecorded)
 	c.text(270, &t.Zone)
 	repeated(c, 81, &t.Policies, (*Policy).fields)
 	// A table has a DeclaredLayout if it has either of its fields.
@@ -213,6 +217,10 @@ func (col *Column) fields(c *codec) {
 	repeated(c, 26, &col.ACL, (*Grant).fields)
 	c.text(28, &col.NotNullName)
 	c.text(27, &col.Collation)
+	if unsigned(c, 280, &col.Role) {
+		c.require(col.Role <= TimeRole)
+	}
+	c.text(281, &col.SentAs)
 }
 
 // typeOID is the OID of a user's type or domain, if there is one.

@@ -86,6 +86,10 @@ type Column struct {
 	Missing []byte
 	Comment string
 	ACL     []Grant
+	// Role belongs to the table's Mapping. SentAs is the name of the tag or field if it differs from the
+	// column's in case; see Table.SentName.
+	Role   ColumnRole
+	SentAs string
 }
 
 // Identity says whether and how a column is an identity column.
@@ -241,6 +245,7 @@ type Table struct {
 	MergeAfter int64
 	// MaxSize is the sum of the shards' bytes from which the table takes no new rows, or 0.
 	MaxSize int64
+	Mapping Mapping
 	Feed    Feed
 	// Kept is set if the table only keeps the rows that DDL has taken from another; see kept.go.
 	Kept *Kept

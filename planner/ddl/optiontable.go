@@ -219,6 +219,11 @@ var allOptions = []tableOption{
 		text:  func(t *schema.Table) (string, bool) { return schema.FormatSize(t.MaxSize), t.MaxSize > 0 },
 		show:  func(t *schema.Table) vector.Datum { return onlyIf(t.MaxSize > 0, vector.IntDatum(t.MaxSize)) },
 	},
+	mappingOption("influx_database", func(m *schema.Mapping) *string { return &m.Origin }),
+	mappingOption("measurement", func(m *schema.Mapping) *string { return &m.Measurement }),
+	roleOption("point_time", schema.TimeRole),
+	roleOption("tag_columns", schema.TagRole),
+	roleOption("field_columns", schema.FieldRole),
 }
 
 // deadlineColumnOption describes an option that names a column. ordinal is negative if it is not set.

@@ -24,5 +24,6 @@
 //     are dropped; the names of those files.
 //   - kept: turns the storages that DDL ends into kept tables, and drops those later.
 //   - sequence: values of sequences, which the manager hands out.
+//   - verdict: says whether a point of a write request is stored, rejected, or to be sent again.
 //   - disk: the watch on free disk space.
 package service

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -43,13 +44,17 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 // View returns the catalog of the session's database.
 func (d *Direct) View() *catalog.View { return d.s.runner.Tx.View() }
 
+// Level returns the cluster's level.
+func (d *Direct) Level() uint32 { return d.s.runner.Engine.Cluster.View().Level() }
+
 // CheckTimes returns a function that says why rows at a time would be lost in t, or nil if they are safe at all
 // times. The function takes a value of the time column, which is a timestamp.
 func (d *Direct) CheckTimes(ctx context.Context, t *schema.Table) (func(int64) error, error) {
 	engine := d.s.runner.Engine
 	// Continuous aggregates count the rows that are beyond the retention before it drops them.
 	check, err := engine.Rollups.LateRows(ctx, t)
-	if check != nil || err != nil || t.Retention == 0 || policy.RetentionPaused(t) {
+	// So does an archive, which gives them a further file.
+	if check != nil || err != nil || t.Retention == 0 || t.Archive != "" || policy.RetentionPaused(t) {
 		return check, d.s.runner.Translate(err)
 	}
 	first := t.RetainedFrom(engine.TrustedClock()) - vector.EpochUnixMicro
@@ -85,6 +90,39 @@ func (d *Direct) SharePlans(pool *PlanPool) { d.sharing = d.s.runner.Plans.Share
 // Exec runs a query string of one or more statements, and discards their results.
 func (d *Direct) Exec(ctx context.Context, text string) error {
 	return d.sync(ctx, d.s.Query(ctx, text, d.w))
+}
+
+// ExecAsOwner runs one statement with the rights of a table's owner.
+func (d *Direct) ExecAsOwner(ctx context.Context, t *schema.Table, text string) error {
+	return d.run(ctx, text, nil, func(ctx context.Context, p *portal) error {
+		restore, err := d.s.runner.Identity.ActAsOwner(t)
+		if err != nil {
+			return err
+		}
+		defer restore()
+		p.direct = nil
+		return d.s.dispatch(ctx, p, 0, true, d.w)
+	})
+}
+
+// Transact calls body in a transaction, which commits unless body fails.
+func (d *Direct) Transact(ctx context.Context, body func() error) error {
+	return d.enclose(ctx, "BEGIN", body, "COMMIT", "ROLLBACK")
+}
+
+// Try calls body within the current transaction, and undoes its writes if it fails.
+func (d *Direct) Try(ctx context.Context, body func() error) error {
+	return d.enclose(ctx, "SAVEPOINT try", body, "RELEASE try", "ROLLBACK TO try; RELEASE try")
+}
+
+func (d *Direct) enclose(ctx context.Context, begin string, body func() error, commit, rollBack string) error {
+	if err := d.Exec(ctx, begin); err != nil {
+		return err
+	}
+	if err := body(); err != nil {
+		return cmp.Or(d.Exec(ctx, rollBack), err)
+	}
+	return d.Exec(ctx, commit)
 }
 
 // Rows runs a query or a write and returns its rows, which must be few. The text must cast each

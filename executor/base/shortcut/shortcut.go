@@ -99,6 +99,8 @@ var features = []feature{
 	{fields: "Retention RetentionMonths Zone Archive Policies MergeAfter Column.Name Column.NotNullName Column.Collation Column.Depends Column.Comment"},
 	{fields: "Index.Name Index.Constraint Index.Include Index.Depends Index.Since Index.Comment Index.ConstraintComment Index.Hash Index.Options"},
 	{fields: "Index.KeepsEntries Index.Replaces Index.FirstID"},
+	// The write routes read these before they write.
+	{fields: "Mapping Column.Role Column.SentAs"},
 }
 
 func inColumn(has func(*schema.Column) bool) func(*schema.Table) bool {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/http/ingest/load"
 	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/server/service/backup"
+	"github.com/dejaq/fasti/server/service/verdict"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -34,7 +34,7 @@ func (a attempt) refusePermanent(ctx context.Context, err error) error {
 		return refuse(http.StatusRequestEntityTooLarge, "%s", e.Message)
 	case e.Code == sqlerr.UniqueViolation && strings.Contains(e.Message, "series_pkey"):
 		// The request has lost its lock in a failover, and another node has taken its IDs.
-	case load.IsRowError(err):
+	case verdict.Of(err) == verdict.BadRow:
 		return refuse(http.StatusBadRequest, "%s (SQLSTATE %s)", e.Message, e.Code)
 	case e.Code == sqlerr.ReadOnlySQLTransaction, e.Code == sqlerr.TooManyConnections && a.allowsNoSessions(e.Message):
 		return refuse(http.StatusForbidden, "%s (SQLSTATE %s)", e.Message, e.Code)

@@ -133,7 +133,7 @@ func (h *Handler) serveOTLP(ctx context.Context, w http.ResponseWriter, r *http.
 // reportCollisions counts and logs the samples whose series have several senders, and returns a warning
 // for this sender.
 func (h *Handler) reportCollisions(r *http.Request, written store.Written) string {
-	const advice = "give each sender its own service.instance.id, or start Fasti with --otlp-promote-resource-attributes"
+	const advice = "give each sender its own service.instance.id"
 	h.collisions.Add(float64(written.Collisions))
 	if minute := time.Now().Unix() / 60; h.lastCollision.Swap(minute) != minute {
 		h.opts.Logger.Warn("several OTLP senders write one series", slog.String("client", r.RemoteAddr), slog.String("series", written.Collided), slog.String("advice", advice))

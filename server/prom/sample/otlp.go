@@ -2,7 +2,9 @@ package sample
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -87,7 +89,7 @@ func (b *Batch) DecodeOTLPJSON(body []byte) error {
 // target translates the metrics of one OTLP resource.
 type target struct {
 	batch *Batch
-	// identity has the labels job and instance, and info has the resource's other attributes.
+	// identity has the labels job, instance and resourceLabel, and info has the resource's other attributes.
 	identity map[string][]byte
 	info     []*common.KeyValue
 	// promoted has the labels that Batch.Promoted asks for.
@@ -141,11 +143,32 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 			t.identity["instance"] = []byte(instance)
 		}
 	}
+	if rest := slices.DeleteFunc(slices.Clone(t.info), b.promotes); len(rest) > 0 {
+		t.identity[resourceLabel] = digest(rest)
+	}
 	t.promoted, t.resourceHash = labelsOf(promoted), hashAttributes(r.GetAttributes())
 	return t
 }
 
-// deriveInstance names a sender by its pod, or by its machine and process, so that two of them do not share their series. It returns ""
+// resourceLabel has a digest of those attributes of a resource that are no labels. In OpenTelemetry's
+// data model, all attributes identify a series.
+const resourceLabel = "otel_resource"
+
+// digest does not depend on the order of the attributes. It is stored, so its definition must never change.
+func digest(attributes []*common.KeyValue) []byte {
+	texts := make([]string, len(attributes))
+	for i, a := range attributes {
+		texts[i] = fmt.Sprint(len(a.GetKey()), " ", a.GetKey(), attributeText(a.GetValue()))
+	}
+	slices.Sort(texts)
+	sum := sha256.New()
+	for _, text := range texts {
+		fmt.Fprint(sum, len(text), " ", text)
+	}
+	return hex.AppendEncode(nil, sum.Sum(nil)[:8])
+}
+
+// deriveInstance names a sender by its pod, or by its machine and process, as dashboards expect. It returns ""
 // if the resource names neither, or if that attribute becomes a label anyway.
 func (b *Batch) deriveInstance(attributes []*common.KeyValue) string {
 	find := func(key string) *common.KeyValue {
@@ -192,11 +215,7 @@ func (b *Batch) promotes(a *common.KeyValue) bool {
 // It gets a sample at the first and the last point of each infoPeriod, so a query that sees a point also
 // sees target_info. Unlike samples at fixed steps, those cannot outnumber the points.
 func (t *target) addInfo() error {
-	if len(t.identity) == 0 {
-		t.batch.Discarded[point.ResourceAttributes] += len(slices.DeleteFunc(t.info, t.batch.promotes))
-		return t.err
-	}
-	if len(t.info) == 0 || t.err != nil {
+	if len(t.identity) == 0 || len(t.info) == 0 || t.err != nil {
 		return t.err
 	}
 	t.promoted = nil // target_info stays the same series

@@ -81,11 +81,17 @@ const otlpRequest = `{"resourceMetrics":[{"resource":{"attributes":[
 func TestOTLP(t *testing.T) {
 	var b Batch
 	require.NoError(t, b.DecodeOTLPJSON([]byte(otlpRequest)))
+	// The digest is stored in series, so it must never change.
+	var got []string
+	for _, line := range lines(&b) {
+		require.Contains(t, line, " otel_resource 3326974859bd9eb4")
+		got = append(got, strings.Replace(line, " otel_resource 3326974859bd9eb4", "", 1))
+	}
 	require.Equal(t, []string{
 		"g exported_job true job s @2 NaN", "h_t_seconds_sum job s @0 9", "h_t_seconds_count job s @0 6",
 		"h_t_seconds_bucket job s le 0.5 @0 1", "h_t_seconds_bucket job s le 1 @0 3", "h_t_seconds_bucket job s le +Inf @0 6",
 		"q_sum job s @0 2", "q_count job s @0 1", "q job s quantile 0.9 @0 3", "e job s @0 7", "target_info host_ids [1] job s @2 1",
-	}, lines(&b))
+	}, got)
 	require.Equal(t, 1, b.Rejected)
 	h, err := DecodeHistogram(b.histograms[0])
 	require.NoError(t, err)

@@ -66,14 +66,14 @@ func (w *writer) ensureHistograms(ctx context.Context) error {
 	})
 }
 
-// histogramVector returns the column for w.rows, or nil if they have no histogram.
-func (w *writer) histogramVector() *vector.Vector {
-	if !slices.ContainsFunc(w.rows, func(r row) bool { return w.batch.Samples[r.sample].IsHistogram() }) {
+// histogramVector returns the column for rows, or nil if they have no histogram.
+func (w *writer) histogramVector(rows []row) *vector.Vector {
+	if !slices.ContainsFunc(rows, func(r row) bool { return w.batch.Samples[r.sample].IsHistogram() }) {
 		return nil
 	}
-	n := len(w.rows)
+	n := len(rows)
 	v := &vector.Vector{Kind: vector.Bytes, Len: n, Nulls: make([]uint64, (n+63)/64)}
-	for i, r := range w.rows {
+	for i, r := range rows {
 		encoded := w.batch.Histogram(w.batch.Samples[r.sample])
 		if encoded == nil {
 			vector.SetBits(v.Nulls, i, i+1)

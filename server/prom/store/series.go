@@ -1,7 +1,9 @@
 package store
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -9,6 +11,8 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/service/verdict"
+	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value/json"
 )
 
@@ -33,7 +37,34 @@ func (w *writer) resolveSeries(ctx context.Context) error {
 	if unknown = slices.DeleteFunc(unknown, func(slot int) bool { return w.facts[slot].id != 0 }); len(unknown) == 0 {
 		return nil
 	}
+	if w.isSifting {
+		if err := w.findRefusedSeries(ctx, unknown); err != nil {
+			return err
+		}
+		unknown = slices.DeleteFunc(unknown, func(slot int) bool { return w.refusedSeries[slot] != nil })
+	}
 	return w.createSeries(ctx, unknown)
+}
+
+// findRefusedSeries tries which new series a user's constraint or trigger refuses. It keeps none, because the
+// IDs of a request's series must be consecutive.
+func (w *writer) findRefusedSeries(ctx context.Context, slots []int) error {
+	undo := errors.New("the series can be created")
+	_, err := verdict.Sift(len(slots), func(from, to int) error {
+		err := w.conn.Try(ctx, func() error { return cmp.Or(w.createSeries(ctx, slots[from:to]), undo) })
+		if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Constraint == "series_pkey" {
+			return sqlerr.New(sqlerr.SerializationFailure, "another node has taken the IDs of new series")
+		}
+		if errors.Is(err, undo) {
+			return nil
+		}
+		return err
+	}, func(i int, reason error) { w.refusedSeries[slots[i]] = reason })
+	for _, slot := range slots {
+		w.facts[slot] = facts{generation: w.generation}
+	}
+	w.createdHashes = nil
+	return err
 }
 
 func (w *writer) lookUpSeries(ctx context.Context, slots []int) error {

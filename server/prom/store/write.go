@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/service/verdict"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -38,6 +39,12 @@ type writer struct {
 	maxSeries        int64
 	// written counts the samples of the batch that have not been rejected.
 	written Written
+	// isSifting says that the database has refused a row, so the transaction has to find and leave out such rows.
+	isSifting bool
+	// refusedSeries says by slot why the database has refused a series.
+	refusedSeries map[int]error
+	// repeats counts, by the index of a sample, the equal ones that follow it in the batch.
+	repeats map[int32]int
 }
 
 // writeBuffers is the memory that one request passes on to another.
@@ -83,8 +90,8 @@ func (w *Written) count(s sample.Sample, n int) {
 }
 
 // Write stores a batch atomically, and returns how many of its samples are durable. The repetition of a
-// stored sample counts as durable and changes nothing. Samples that conflict with an earlier one, and
-// those of series beyond the limit, are added to the batch's rejections.
+// stored sample counts as durable and changes nothing. Samples that cannot be stored are added to the
+// batch's rejections, and do not keep the others out.
 // After an error, the batch may or may not be stored.
 func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (Written, error) {
 	w := writer{store: s, batch: batch}
@@ -102,6 +109,17 @@ func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (Wr
 			return err
 		}
 		defer s.cache.release(&w.claim)
+		rejected, reasons := batch.Rejected, batch.Reasons
+		err := w.write(ctx)
+		if verdict.Of(err) != verdict.BadRow {
+			return err
+		}
+		batch.Rejected, batch.Reasons = rejected, reasons
+		w.written, w.created, w.createdHashes, w.isSifting = Written{}, 0, nil, true
+		w.refusedSeries, w.repeats = map[int]error{}, map[int32]int{}
+		if err := conn.Exec(ctx, "ROLLBACK"); err != nil {
+			return err
+		}
 		return w.write(ctx)
 	})
 	if err != nil {
@@ -164,6 +182,11 @@ func (w *writer) lock(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if w.isSifting { // the commit could not tell which row has violated a deferred constraint
+		if err := w.conn.Exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE"); err != nil {
+			return err
+		}
+	}
 	if w.layout, err = findLayout(w.conn.View()); w.layout == nil {
 		return cmp.Or[error](err, sqlerr.New(sqlerr.SerializationFailure, "the schema prometheus was changed concurrently"))
 	}
@@ -177,8 +200,19 @@ func (w *writer) lock(ctx context.Context) error {
 func (w *writer) chooseRows(ctx context.Context) error {
 	w.rows = w.rows[:0]
 	takesHistograms, beyondLimit := w.layout.hasHistograms(), 0
+	checkTime, err := w.conn.CheckTimes(ctx, w.layout.samples)
+	if err != nil {
+		return err
+	}
 	for i, s := range w.batch.Samples {
-		switch slot := w.slots[s.Series]; {
+		slot := w.slots[s.Series]
+		refusal := w.refusedSeries[int(slot)]
+		if refusal == nil && checkTime != nil {
+			refusal = checkTime(toTimestamp(s.Time))
+		}
+		switch {
+		case refusal != nil:
+			w.reject(s, refusal)
 		case w.facts[slot].id == 0:
 			beyondLimit++
 		case s.IsHistogram() && !takesHistograms:
@@ -216,7 +250,9 @@ func (w *writer) chooseRows(ctx context.Context) error {
 		case isStored != nil && isStored[r.sample]:
 		case len(kept) > 0 && compareRows(kept[len(kept)-1], r) == 0:
 			first := w.batch.Samples[kept[len(kept)-1].sample]
-			w.rejectIfDifferent(r, first.Value, w.batch.Histogram(first))
+			if !w.rejectIfDifferent(r, first.Value, w.batch.Histogram(first)) && w.isSifting {
+				w.repeats[kept[len(kept)-1].sample]++
+			}
 		default:
 			kept = append(kept, r)
 		}
@@ -225,17 +261,22 @@ func (w *writer) chooseRows(ctx context.Context) error {
 	return nil
 }
 
+func (w *writer) reject(s sample.Sample, reason error) {
+	w.batch.Reject(1, "%.300v: series %.300s", verdict.Describe(reason), w.batch.Key(s.Series))
+}
+
 // rejectIfDifferent rejects a sample whose series has another value at that time.
-func (w *writer) rejectIfDifferent(r row, existing float64, histogram []byte) {
+func (w *writer) rejectIfDifferent(r row, existing float64, histogram []byte) (isRejected bool) {
 	s := w.batch.Samples[r.sample]
 	isStale := func(value float64) bool { return math.Float64bits(value) == sample.StaleBits }
 	// A dump does not keep the bits of a NaN, so all but the staleness marker count as equal.
 	isEqual := s.Value == existing || math.IsNaN(s.Value) && math.IsNaN(existing) && isStale(s.Value) == isStale(existing)
 	if isEqual && bytes.Equal(w.batch.Histogram(s), histogram) {
-		return
+		return false
 	}
 	w.written.count(s, -1)
 	w.batch.Reject(1, "duplicate sample for timestamp %d with another value: series %.300s", s.Time, w.batch.Key(s.Series))
+	return true
 }
 
 // findStored looks for sorted rows in the table, and rejects those that conflict. It also learns the
@@ -272,13 +313,30 @@ func (w *writer) findStored(ctx context.Context, rows []row, isStored []bool) er
 }
 
 func (w *writer) insertRows(ctx context.Context) error {
-	n := len(w.rows)
+	if !w.isSifting {
+		return w.copyRows(ctx, w.rows)
+	}
+	_, err := verdict.Sift(len(w.rows), func(from, to int) error {
+		return w.conn.Try(ctx, func() error { return w.copyRows(ctx, w.rows[from:to]) })
+	}, func(row int, reason error) {
+		// The repeats of the sample within the request have been counted as written too.
+		for range 1 + w.repeats[w.rows[row].sample] {
+			s := w.batch.Samples[w.rows[row].sample]
+			w.written.count(s, -1)
+			w.reject(s, reason)
+		}
+	})
+	return err
+}
+
+func (w *writer) copyRows(ctx context.Context, rows []row) error {
+	n := len(rows)
 	if n == 0 {
 		return nil
 	}
 	var nulls []uint64
 	w.ids, w.times, w.values = w.ids[:0], w.times[:0], w.values[:0]
-	for i, r := range w.rows {
+	for i, r := range rows {
 		value := w.batch.Samples[r.sample].Value
 		if math.Float64bits(value) == sample.StaleBits {
 			if nulls == nil {
@@ -295,7 +353,7 @@ func (w *writer) insertRows(ctx context.Context) error {
 		{Kind: vector.Int64, Len: n, I64: w.times},
 		{Kind: vector.Float64, Len: n, F64: w.values, Nulls: nulls},
 	}
-	if histograms := w.histogramVector(); histograms != nil {
+	if histograms := w.histogramVector(rows); histograms != nil {
 		names, columnTypes, columns = names+", histogram", append(columnTypes, types.Bytea), append(columns, histograms)
 	}
 	return w.conn.Copy(ctx, "COPY prometheus.samples ("+names+") FROM STDIN", columnTypes, columns)

@@ -113,8 +113,6 @@ type Batch struct {
 	Tables []*Table
 	// Nanoseconds says that the protocol can express times finer than a microsecond.
 	Nanoseconds bool
-	// HasServerTimes says that some points have no timestamp, and so get another time when they are sent again.
-	HasServerTimes bool
 	// Rejected counts the points that are not stored. Reasons describes the first few rejections.
 	Rejected int
 	Reasons  []string
@@ -123,6 +121,10 @@ type Batch struct {
 	RejectedLines []RejectedLine
 	// Discarded counts what is left out without a rejection.
 	Discarded Discarded
+
+	// serverTime is the time of the points without a timestamp, if hasServerTimes.
+	serverTime     int64
+	hasServerTimes bool
 
 	values      []Value
 	text        []byte
@@ -160,6 +162,9 @@ func (b *Batch) Reset() {
 
 // Values returns the tags of a series or the fields of a point.
 func (b *Batch) Values(s Span) []Value { return b.values[s.From:s.To] }
+
+// HasServerTime reports whether a point may have had no timestamp. It then gets another time when it is sent again.
+func (b *Batch) HasServerTime(p Point) bool { return b.hasServerTimes && p.Time == b.serverTime }
 
 // Text returns the content of a value of kind String.
 func (b *Batch) Text(v Value) []byte { return b.text[v.Bits>>32:][:uint32(v.Bits)] }

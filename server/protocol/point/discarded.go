@@ -8,14 +8,12 @@ const (
 	Exemplars Part = iota
 	// Metadata is the type, help text and unit of a metric.
 	Metadata
-	// ResourceAttributes are those of an OTLP resource that has neither a job nor an instance.
-	ResourceAttributes
 	parts
 )
 
 // String returns the name that senders and metrics show.
 func (p Part) String() string {
-	return [parts]string{"exemplars", "metadata", "resource_attributes"}[p]
+	return [parts]string{"exemplars", "metadata"}[p]
 }
 
 // Discarded counts the elements of each Part.

@@ -255,7 +255,7 @@ func (d *lineDecoder) fieldValue(column int32, value lineprotocol.Value) (Value,
 func (d *lineDecoder) decodeTime(decoder *lineprotocol.Decoder) (int64, error) {
 	text, err := decoder.TimeBytes()
 	if err != nil || text == nil {
-		d.HasServerTimes = d.HasServerTimes || err == nil
+		d.hasServerTimes, d.serverTime = d.hasServerTimes || err == nil, d.now
 		return d.now, err
 	}
 	n, err := strconv.ParseInt(string(text), 10, 64)

@@ -4,22 +4,16 @@ import "slices"
 
 // SeparateTagsFromFields resolves the names that are a tag of some points, and a number or a boolean
 // of others. InfluxDB allows that, but one column cannot hold both. The field moves to NAME_field,
-// or the tag to NAME_tag if the stored column is not text. stored describes the table's columns.
-func (b *Batch) SeparateTagsFromFields(t *Table, stored func(name string) (exists, isText bool)) {
+// or the tag to NAME_tag if the stored column holds such fields. stored describes the table's columns.
+func (b *Batch) SeparateTagsFromFields(t *Table, stored func(name string) (holdsTags, holdsNumbers bool)) {
 	// Prometheus has one field, whose name no label can have.
 	if !b.Nanoseconds {
 		return
 	}
 	movesTags, movesFields := make([]bool, len(t.Columns)), make([]bool, len(t.Columns))
 	for i, name := range t.Columns {
-		switch exists, isText := stored(name); {
-		case exists && !isText:
-			movesTags[i] = t.isTag[i]
-		case t.isTag[i]:
-			movesFields[i] = true
-		case exists: // an earlier request may have shown that the column is a tag
-			movesFields[i], _ = stored(Shorten(name + "_field"))
-		}
+		holdsTags, holdsNumbers := stored(name)
+		movesTags[i], movesFields[i] = holdsNumbers && t.isTag[i], !holdsNumbers && (holdsTags || t.isTag[i])
 	}
 	for _, s := range t.Series {
 		for i, v := range b.Values(s.Tags) {

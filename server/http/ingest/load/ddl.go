@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/point"
+	"github.com/dejaq/fasti/server/service/verdict"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -27,16 +29,11 @@ var (
 func (l *loader) prepareTables(ctx context.Context, tables []*point.Table) ([]*plan, error) {
 	plans := make([]*plan, len(tables))
 	for i, t := range tables {
-		plans[i] = &plan{Table: t}
-		if target := l.findTable(l.view(), plans[i]); target != nil && target.Sliced() {
-			var err error
-			if plans[i].checkTime, err = l.session.CheckTimes(ctx, target); err != nil {
-				return nil, err
-			}
-		}
+		plans[i], l.names[t.Name] = &plan{Table: t, measurement: t.Name}, true
 	}
 	// The login has brought this node's catalog up to date.
-	for attempt, pending := 0, l.needDDL(plans); len(pending) > 0; attempt++ {
+	pending, err := l.needDDL(ctx, plans)
+	for attempt := 0; err == nil && len(pending) > 0; attempt++ {
 		if l.isAtomic && slices.ContainsFunc(plans, func(p *plan) bool { return len(p.accepted) < len(p.Points) }) {
 			break // nothing will be stored
 		}
@@ -44,16 +41,20 @@ func (l *loader) prepareTables(ctx context.Context, tables []*point.Table) ([]*p
 			return nil, errTableChanged
 		}
 		for group := range slices.Chunk(pending, ddlTables) {
-			// Concurrent requests often bring the same new tables, and may have created them by now.
-			if err := l.runDDL(ctx, l.needDDL(group), attempt); err != nil {
+			if err := l.runDDL(ctx, group, attempt); err != nil {
 				return nil, err
 			}
 		}
 		if err := l.db.CatchUp(ctx); err != nil {
 			return nil, err
 		}
-		pending = l.needDDL(pending)
+		pending, err = l.needDDL(ctx, pending)
 	}
+	if err != nil {
+		return nil, err
+	}
+	// Not every table has the name of its measurement.
+	slices.SortFunc(plans, func(a, b *plan) int { return strings.Compare(a.Name, b.Name) })
 	for _, p := range plans {
 		if refused := len(p.Points) - len(p.accepted); refused > 0 {
 			l.reject(p.Name, refused, p.refusal)
@@ -70,48 +71,62 @@ func (l *loader) listRefused(p *plan) {
 		if len(accepted) > 0 && int(accepted[0]) == i {
 			accepted = accepted[1:]
 		} else {
-			l.batch.ListLine(int(p.Points[i].Line), describe(cmp.Or(p.refusals[i], p.refusal)))
+			l.batch.ListLine(int(p.Points[i].Line), verdict.Describe(cmp.Or(p.refusals[i], p.refusal)))
 		}
 	}
 }
 
-// needDDL matches plans with the current catalog, and returns those that need a table, a column or a tagMark.
-func (l *loader) needDDL(plans []*plan) (pending []*plan) {
+// needDDL matches plans with the current catalog, and returns those that need a table, a column or a
+// change of their table's mapping.
+func (l *loader) needDDL(ctx context.Context, plans []*plan) (pending []*plan, err error) {
 	view := l.view()
 	room := MaxTables - len(view.Tables())
 	for _, p := range plans {
-		target := l.findTable(view, p)
-		if target == nil && p.ddlFailure == nil {
+		if p.Name != p.measurement {
+			delete(l.names, p.Name) // the plan may choose that name again
+		}
+		target := l.findTable(view, p.measurement)
+		if target != nil {
+			p.Name = target.Name
+		} else if p.Name = l.newName(view, p.measurement); p.ddlFailure == nil {
 			if view.Relation(l.namespace, p.Name) != 0 || view.TableByKeyName(l.namespace, p.Name) != nil {
 				p.ddlFailure = errNameTaken
 			} else if room--; room < 0 {
 				p.ddlFailure = errTooManyTables
 			}
 		}
-		if p.match(l.batch, target); p.missing > 0 || len(p.unmarked) > 0 {
+		if p.checkTime = nil; target != nil && target.Sliced() {
+			if p.checkTime, err = l.session.CheckTimes(ctx, target); err != nil {
+				return nil, err
+			}
+		}
+		p.match(l.batch, target, l.mayRecord)
+		if p.records = nil; target != nil && len(p.accepted) > 0 {
+			// A role that may not insert will have its points rejected, and must not change the mapping.
+			if p.records = l.recordStatements(p); len(p.records) > 0 && !l.mayInsert(target) {
+				p.records = nil
+			}
+		}
+		if p.missing > 0 || len(p.records) > 0 {
 			pending = append(pending, p)
 		}
 	}
-	return pending
+	return pending, nil
 }
 
-// runDDL tries once to create what plans need. It sets ddlFailure where that can never succeed.
+// runDDL tries once to create what plans need. It records in a plan what can never succeed.
 func (l *loader) runDDL(ctx context.Context, plans []*plan, attempt int) error {
-	if len(plans) == 0 {
-		return nil
-	}
-	statements := make([]string, len(plans))
-	for i, p := range plans {
-		statements[i] = l.ddl(p)
-	}
-	err := l.session.Exec(ctx, strings.Join(statements, "; "))
+	err := l.session.Transact(ctx, func() error { return l.changeTables(ctx, plans) })
 	switch {
 	case isConflict(err), sqlerr.Code(err) == sqlerr.UndefinedTable, sqlerr.Code(err) == sqlerr.DuplicateTable && attempt < maxAttempts/2:
 		return backOff(ctx, attempt)
-	case !isPermanent(err):
+	case !verdict.Of(err).IsFinal():
 		return err
-	case len(plans) == 1:
+	case len(plans) == 1 && plans[0].missing > 0:
 		plans[0].ddlFailure = err
+		return nil
+	case len(plans) == 1:
+		plans[0].recordFailure = err
 		return nil
 	}
 	if err := l.runDDL(ctx, plans[:len(plans)/2], attempt); err != nil {
@@ -120,7 +135,47 @@ func (l *loader) runDDL(ctx context.Context, plans []*plan, attempt int) error {
 	return l.runDDL(ctx, plans[len(plans)/2:], attempt)
 }
 
-// ddl returns the statements that create a plan's table, or its missing columns and marks.
+// changeTables runs the DDL of plans in the current transaction.
+//
+// The mapping only describes the points that a role may insert anyway, so it is recorded with the rights of the
+// table's owner. Its options replace each other, so the plans are matched again once their tables are locked.
+func (l *loader) changeTables(ctx context.Context, plans []*plan) error {
+	isLocked := map[schema.TableID]bool{}
+	for _, p := range plans {
+		if len(p.records) > 0 {
+			if err := l.session.ExecAsOwner(ctx, p.target, "LOCK TABLE "+l.qualified(p.Name)); err != nil {
+				return err
+			}
+			isLocked[p.target.ID] = true
+		}
+	}
+	if err := l.db.CatchUp(ctx); err != nil {
+		return err
+	}
+	// Concurrent requests often bring the same new tables, and may have created them by now.
+	plans, err := l.needDDL(ctx, plans)
+	if err != nil {
+		return err
+	}
+	for _, p := range plans {
+		if len(p.records) > 0 && !isLocked[p.target.ID] {
+			continue // the next attempt locks it
+		}
+		if p.missing > 0 {
+			if err := l.session.Exec(ctx, l.ddl(p)); err != nil {
+				return err
+			}
+		}
+		for _, statement := range p.records {
+			if err := l.session.ExecAsOwner(ctx, p.target, statement); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// ddl returns the statements that create a plan's table or its missing columns.
 func (l *loader) ddl(p *plan) string {
 	var columns []string
 	for _, fields := range []bool{false, true} {
@@ -131,26 +186,23 @@ func (l *loader) ddl(p *plan) string {
 		}
 	}
 	if p.target != nil {
-		var statements []string
-		if len(columns) > 0 {
-			const add = "ADD COLUMN IF NOT EXISTS "
-			statements = append(statements, "ALTER TABLE "+l.qualified(p.Name)+" "+add+strings.Join(columns, ", "+add))
-		}
-		for _, c := range p.unmarked {
-			statements = append(statements, l.markTag(p, c))
-		}
-		return strings.Join(statements, "; ")
+		const add = "ADD COLUMN IF NOT EXISTS "
+		return "ALTER TABLE " + l.qualified(p.Name) + " " + add + strings.Join(columns, ", "+add)
 	}
 	// A metric has few series compared with a measurement, and there are thousands of metrics. Wider
 	// slices keep the number of shards down.
-	rest := `PRIMARY KEY (series_id, "time")) WITH (slice = '2 hours')`
+	key, options := `PRIMARY KEY (series_id, "time")`, []string{"slice = '2 hours'"}
 	if l.batch.Nanoseconds {
-		rest = `time_ns smallint NOT NULL DEFAULT 0, PRIMARY KEY (series_id, "time", time_ns)) WITH (time_column = 'time')`
+		key, options = `time_ns smallint NOT NULL DEFAULT 0, PRIMARY KEY (series_id, "time", time_ns)`, []string{"time_column = 'time'"}
 	}
-	table := l.qualified(p.Name) + ` ("time" timestamptz NOT NULL, ` + strings.Join(columns, ", ") + ", series_id bigint NOT NULL, " + rest
-	if l.origin == "" {
+	if l.mayRecord {
+		options = append(options, l.newOptions(p)...)
+	}
+	table := fmt.Sprintf(`%s ("time" timestamptz NOT NULL, %s, series_id bigint NOT NULL, %s) WITH (%s)`,
+		l.qualified(p.Name), strings.Join(columns, ", "), key, strings.Join(options, ", "))
+	if l.mayRecord || l.origin == "" {
 		return "CREATE TABLE IF NOT EXISTS " + table
 	}
 	// The comment must not land on the table of a concurrent request.
-	return "CREATE TABLE " + table + "; " + l.recordOrigin(p)
+	return "CREATE TABLE " + table + "; COMMENT ON TABLE " + l.qualified(p.Name) + " IS " + literal(schema.OriginComment+l.origin)
 }

@@ -4,12 +4,12 @@
 //
 // # Steps
 //
-//  1. plan.go matches each table of the batch with the catalog. It rejects the points that do not
-//     fit, and finds the tables and columns that the other points need.
-//  2. ddl.go creates them. Other requests may do the same concurrently, so the DDL says IF NOT
-//     EXISTS and the tables are planned again afterwards.
-//  3. write.go sorts the points by the table's key, merges those that are equal in it, and
-//     writes about 1 MiB of rows, which may belong to many tables, in each transaction.
+//  1. mapping.go finds the table and the columns of each measurement. plan.go rejects the points that do
+//     not fit them, and finds the tables and columns that the other points need.
+//  2. ddl.go creates those, and records in the table's descriptor whose points it takes and which columns are
+//     tags. Other requests may do the same concurrently, so the tables are planned again afterwards.
+//  3. rows.go sorts the points by the table's key and merges those that are equal in it. write.go gives about
+//     1 MiB of rows, which may belong to many tables, to each transaction (transaction.go).
 //
 // # Duplicates
 //
@@ -18,14 +18,17 @@
 // If a key exists, the transaction runs again with INSERT … ON CONFLICT. Writing
 // a batch is therefore idempotent, and no state outside the table is needed: a sender may repeat a
 // request after any failure and through any node. For the same reason, a request need not be atomic,
-// unless its sender asks for that (WriteAll). A user's table may have another key with the time, or none,
-// in which case its points are appended. tags.go keeps the series of such a key apart.
+// unless its sender asks for that (WriteAll). A user's table may have another key with the time, whose
+// series tags.go keeps apart.
+//
+// A repeat would double the points of a table without such a key, and those without a timestamp. They
+// are written last and in one transaction, when nothing else can ask for a repeat.
 //
 // # Failures
 //
-// If the database refuses a transaction because of its content, the transaction is split in halves
-// until the table or the row at fault is found, and only that is rejected. Any other failure ends
-// the request, which the sender then repeats. quota.go makes that harmless if a table is full.
+// Package verdict judges each failure. If some rows are at fault, the transaction runs again with
+// savepoints, and leaves out only those. It also leaves out a full table, and the sender is then asked
+// for a repeat. Any other failure ends the request.
 //
 // Tables are always locked in the order of their names and rows in the order of their keys, so
 // requests do not deadlock with each other.

@@ -5,18 +5,16 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/protocol/point"
 )
 
 // This file handles the primary keys and defaults of tables that users have created.
-
-// maxDefaultSets bounds the statements of a table in a request, each of which keeps a column list.
-// If the points omit more different sets of columns with defaults, those columns get NULL.
-const maxDefaultSets = 1000
 
 // constantDefault matches a literal with an optional cast.
 var constantDefault = regexp.MustCompile(`^(?i)\(?('([^']|'')*'|-?[\d.]+|true|false)\)?(::[a-z0-9_ ."]+(\([\d, ]+\))?)?$`)
@@ -35,27 +33,60 @@ func (p *plan) isBuiltin(ordinal int) bool {
 
 func (p *plan) keyHas(name string) bool { return slices.Contains(p.key, p.target.Column(name)) }
 
-// changingKeyColumns returns the key columns whose default may differ each time, such as a serial.
-func (p *plan) changingKeyColumns() (names []string) {
-	for _, i := range p.key {
-		c := &p.target.Columns[i]
-		if hasChangingDefault(c) && !p.isBuiltin(i) {
-			names = append(names, c.Name)
+// keyChecker returns a function that says why a point cannot have a row of its own under the key, or nil if every
+// point can. The key must be the same each time that the point is sent, and must not be rounded to that of another.
+func (p *plan) keyChecker(b *point.Batch) func(point.Point) error {
+	var checks []func(point.Point) error
+	for _, ordinal := range p.key {
+		c, sent := &p.target.Columns[ordinal], int32(p.sentColumn(ordinal))
+		if precision := c.Type.Mod; ordinal == p.time && precision >= 0 && precision < 6 {
+			unit := int64(math.Pow10(6 - int(precision)))
+			rounded := fmt.Errorf("the column %q would round the point's time, and so merge points; send whole units of %v", c.Name, time.Duration(unit)*time.Microsecond)
+			checks = append(checks, func(pt point.Point) error {
+				if micros, _ := splitTime(pt.Time); micros%unit != 0 && !b.HasServerTime(pt) {
+					return rounded
+				}
+				return nil
+			})
 		}
+		if p.isBuiltin(ordinal) || c.Generated {
+			continue
+		}
+		var lacking error
+		switch {
+		case hasChangingDefault(c):
+			lacking = fmt.Errorf("the key column %q would get a new value each time that the point is sent; use a key such as (series_id, time)", c.Name)
+		case !hasDefault(c) && !c.NotNull && p.isNullDistinct:
+			lacking = fmt.Errorf("the key column %q would be NULL, so a repeat would double the point; declare its index NULLS NOT DISTINCT", c.Name)
+		}
+		isOwn := func(v point.Value) bool { return v.Column == sent }
+		checks = append(checks, func(pt point.Point) error {
+			if slices.ContainsFunc(b.Values(p.Series[pt.Series].Tags), isOwn) {
+				return nil // see checkTags
+			}
+			fields := b.Values(pt.Fields)
+			i := slices.IndexFunc(fields, isOwn)
+			if i < 0 {
+				return lacking
+			}
+			_, err := p.storedText(b, fields[i])
+			return err
+		})
 	}
-	return names
+	if len(checks) == 0 {
+		return nil
+	}
+	return func(pt point.Point) (err error) {
+		for i := 0; i < len(checks) && err == nil; i++ {
+			err = checks[i](pt)
+		}
+		return err
+	}
 }
 
-// checkKey returns an error if a point has no value for one of the changingKeyColumns. Such a point
-// would get a new row each time that its request is sent.
-func (p *plan) checkKey(b *point.Batch, pt point.Point, changing []string) error {
-	for _, name := range changing {
-		isNamed := func(v point.Value) bool { return p.Columns[v.Column] == name }
-		if !slices.ContainsFunc(b.Values(p.Series[pt.Series].Tags), isNamed) && !slices.ContainsFunc(b.Values(pt.Fields), isNamed) {
-			return fmt.Errorf("the key column %q would get a new value each time that the point is sent; use a key such as (series_id, time)", name)
-		}
-	}
-	return nil
+// isRepeatable reports whether sending a plan's points again finds their rows, and so doubles none.
+func (p *plan) isRepeatable(b *point.Batch) bool {
+	return p.key != nil && !slices.ContainsFunc(p.accepted, func(i int32) bool { return b.HasServerTime(p.Points[i]) })
 }
 
 // keyRanks returns a number for each accepted point that is equal for points whose keys
@@ -64,9 +95,8 @@ func (p *plan) keyRanks(b *point.Batch) []int64 {
 	var hasSeries, hasField bool
 	var columns []int32
 	for _, at := range p.key {
-		name := p.target.Columns[at].Name
-		hasSeries = hasSeries || name == point.SeriesColumn
-		if i := slices.Index(p.Columns, name); i >= 0 {
+		hasSeries = hasSeries || p.target.Columns[at].Name == point.SeriesColumn
+		if i := p.sentColumn(at); i >= 0 {
 			columns, hasField = append(columns, int32(i)), hasField || p.columns[i].isField
 		}
 	}
@@ -86,7 +116,7 @@ func (p *plan) keyRanks(b *point.Batch) []int64 {
 			key = binary.BigEndian.AppendUint64(key, uint64(series.ID))
 		}
 		for _, column := range columns {
-			key = appendKeyValue(appendKeyValue(key, b, series.Tags, column), b, pt.Fields, column)
+			key = p.appendKeyValue(p.appendKeyValue(key, b, series.Tags, column), b, pt.Fields, column)
 			key = append(key, 0) // text has no zero bytes
 		}
 		// Long tags would otherwise be copied for each point.
@@ -109,43 +139,35 @@ func (p *plan) keyRanks(b *point.Batch) []int64 {
 }
 
 // appendKeyValue appends the value that a point's tags or fields have for a column, if there is one.
-func appendKeyValue(dst []byte, b *point.Batch, values point.Span, column int32) []byte {
+func (p *plan) appendKeyValue(dst []byte, b *point.Batch, values point.Span, column int32) []byte {
 	for _, v := range b.Values(values) {
-		switch {
-		case v.Column != column:
-		case v.Kind == point.String:
-			dst = append(append(dst, 1), b.Text(v)...)
-		default:
-			dst = binary.BigEndian.AppendUint64(append(dst, 2+byte(v.Kind)), v.Bits)
+		if v.Column == column {
+			text, _ := p.storedText(b, v) // the point was accepted
+			dst = append(append(dst, 1), text...)
 		}
 	}
 	return dst
 }
 
-var errManyDefaultSets = fmt.Errorf("the points omit more than %d different sets of columns with defaults; send smaller requests", maxDefaultSets)
-
-// splitByDefaults returns plans that share the rows of an arranged plan, so that a column with a
-// default is written only for the rows that have a value for it. The others would get NULL.
-// rest, unless nil, has the rows that did not fit into maxDefaultSets plans.
-func (p *plan) splitByDefaults(b *point.Batch) (parts []*plan, rest *plan) {
+// splitByDefaults returns ranges that share the rows of r, so that a column with a default is written
+// only for the rows that have a value for it. The others would get NULL.
+func (r rowRange) splitByDefaults(b *point.Batch) (parts []rowRange) {
 	var defaulted []int32
-	for i := range p.target.Columns {
-		if c := &p.target.Columns[i]; hasDefault(c) {
-			if at := slices.Index(p.Columns, c.Name); at >= 0 && p.columns[at].used {
-				defaulted = append(defaulted, int32(at))
-			}
+	for _, i := range r.written {
+		if hasDefault(&r.target.Columns[r.columns[i].ordinal]) {
+			defaulted = append(defaulted, i)
 		}
 	}
 	if len(defaulted) == 0 {
-		return []*plan{p}, nil
+		return []rowRange{r}
 	}
-	byOmitted := map[string]*plan{}
+	byOmitted := map[string]int{}
 	// lastRow is 1 more than the last row that had a value for each column.
-	lastRow, omitted := make([]int, len(p.columns)), make([]byte, len(defaulted))
-	for row := range len(p.rows) - 1 {
-		points := p.accepted[p.rows[row]:p.rows[row+1]]
+	lastRow, omitted := make([]int, len(r.columns)), make([]byte, len(defaulted))
+	for row := r.from; row < r.to; row++ {
+		points := r.accepted[r.rows[row]:r.rows[row+1]]
 		for _, at := range points {
-			for _, values := range [2]point.Span{p.Series[p.Points[at].Series].Tags, p.Points[at].Fields} {
+			for _, values := range [2]point.Span{r.Series[r.Points[at].Series].Tags, r.Points[at].Fields} {
 				for _, v := range b.Values(values) {
 					lastRow[v.Column] = row + 1
 				}
@@ -156,23 +178,17 @@ func (p *plan) splitByDefaults(b *point.Batch) (parts []*plan, rest *plan) {
 				omitted[i] = 1
 			}
 		}
-		part := byOmitted[string(omitted)]
-		if part == nil {
-			if len(parts) == maxDefaultSets {
-				rest = new(*p)
-				rest.rows = p.rows[row:]
-				return parts, rest
-			}
-			part = &plan{Table: p.Table, target: p.target, time: p.time, key: p.key, columns: p.columns, builtin: p.builtin, rows: []int32{0}}
-			for _, column := range p.written {
-				if lastRow[column] == row+1 || !slices.Contains(defaulted, column) {
-					part.written = append(part.written, column)
-				}
-			}
-			byOmitted[string(omitted)], parts = part, append(parts, part)
+		at, ok := byOmitted[string(omitted)]
+		if !ok {
+			p := *r.plan
+			p.accepted, p.rows = nil, []int32{0}
+			p.written = slices.DeleteFunc(slices.Clone(r.written), func(i int32) bool { return lastRow[i] != row+1 && slices.Contains(defaulted, i) })
+			at, parts = len(parts), append(parts, rowRange{plan: &p})
+			byOmitted[string(omitted)] = at
 		}
+		part := &parts[at]
 		part.accepted = append(part.accepted, points...)
-		part.rows = append(part.rows, int32(len(part.accepted)))
+		part.rows, part.to = append(part.rows, int32(len(part.accepted))), part.to+1
 	}
-	return parts, nil
+	return parts
 }

@@ -3,20 +3,20 @@ package load
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/nested"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/protocol/point"
+	"github.com/dejaq/fasti/server/service/verdict"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -72,25 +72,26 @@ type loader struct {
 	batch     *point.Batch
 	database  *schema.Object
 	namespace string
-	// origin is what new tables record as their sender's database and policy. mayRedirect says that the request
-	// has not named the place of its tables.
-	origin      string
-	mayRedirect bool
-	role        schema.ObjectID
-	login       store.Login
+	// origin is the InfluxDB database and policy that the request names. needsOwnTables says that those do
+	// not name the place of its tables, which other origins may therefore share.
+	origin         string
+	needsOwnTables bool
+	// mayRecord says that the cluster's level allows the table options of a schema.Mapping.
+	mayRecord bool
+	// names has the measurements of the batch, and the other names of tables that its plans have chosen.
+	names map[string]bool
+	role  schema.ObjectID
+	login store.Login
 	// isAtomic means that all points are stored or none.
 	isAtomic bool
 	// admitted has the tables whose quotas have been checked.
 	admitted map[schema.TableID]bool
-	// mayDouble says that a retry might give some points a second row. isSerial then allows only one
-	// transaction at a time, so that none commits after another has found a table full.
-	mayDouble, isSerial bool
-	// rowSplits counts the transactions that were split in order to find a bad row.
-	rowSplits atomic.Int64
 
-	// mu guards result and the rejections of batch.
+	// mu guards the fields below, and the rejections of batch.
 	mu     sync.Mutex
 	result Result
+	// postponed is why the sender has to send some points again, although the others can be stored.
+	postponed error
 }
 
 // Write stores a batch for a client whom the caller has authenticated. The tables are in the schema
@@ -113,14 +114,14 @@ func (w *Writers) WriteAll(ctx context.Context, db Database, login store.Login, 
 
 func (l *loader) run(ctx context.Context, namespace Namespace) (Result, error) {
 	l.database, l.namespace = l.db.View().DatabaseNamed(l.login.Database), namespace.Name
-	if l.origin, l.mayRedirect = namespace.Origin, namespace.Policy != ""; l.mayRedirect {
+	if l.origin, l.needsOwnTables = namespace.Origin, namespace.Policy != ""; l.needsOwnTables {
 		l.origin += "/" + namespace.Policy
 	}
 	if l.database == nil {
 		return Result{}, sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", l.login.Database)
 	}
 	err := l.db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
-		l.session = s
+		l.session, l.mayRecord, l.names = s, s.Level() >= cluster.LevelSenderMappings, map[string]bool{}
 		return l.load(ctx, namespace.MustExist)
 	})
 	if err != nil && ctx.Err() != nil {
@@ -177,7 +178,7 @@ func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 			return ErrUnknownNamespace
 		}
 		l.result.IgnoredNamespace = l.namespace != ""
-		l.mayRedirect = l.mayRedirect || l.result.IgnoredNamespace
+		l.needsOwnTables = l.needsOwnTables || l.result.IgnoredNamespace
 		path, err := nested.OpenArray([]byte(current[0][1].S))
 		if err != nil {
 			return err
@@ -209,54 +210,13 @@ func (l *loader) reject(table string, points int, reason error) {
 	if e, ok := errors.AsType[*sqlerr.Error](reason); ok && e.Code == sqlerr.InsufficientPrivilege {
 		l.result.Denied += points
 	}
-	l.batch.Reject(points, "table %q: %v", table, describe(reason))
-}
-
-// describe returns the reason for a rejection as the sender gets it.
-func describe(reason error) error {
-	if e, ok := errors.AsType[*sqlerr.Error](reason); ok {
-		return fmt.Errorf("%s (SQLSTATE %s)", e.Message, e.Code)
-	}
-	return reason
-}
-
-// errorClass returns the first two characters of the SQLSTATE of a failed statement, or "" if err
-// is anything else.
-func errorClass(err error) string {
-	if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Severity != "FATAL" && len(e.Code) == 5 {
-		return e.Code[:2]
-	}
-	return ""
+	l.batch.Reject(points, "table %q: %v", table, verdict.Describe(reason))
 }
 
 // isConflict reports whether a transaction lost against a concurrent one.
 func isConflict(err error) bool {
 	code := sqlerr.Code(err)
 	return code == sqlerr.SerializationFailure || code == sqlerr.DeadlockDetected
-}
-
-// IsRowError reports whether single rows may have caused err: a bad value, a violated constraint,
-// two rows with one key, a row that is too large, or one that a policy or a function refuses.
-func IsRowError(err error) bool {
-	class := errorClass(err)
-	e, _ := errors.AsType[*sqlerr.Error](err)
-	switch class {
-	case "21", "22", "23", "27", "54", "P0":
-		return true
-	case "", "08", "25", "40", "53", "57", "58", "72", "XX":
-		// These describe the state of the session or the cluster, also if a trigger has met them.
-		return false
-	}
-	// A function can raise any code, including one of its own.
-	isFromFunction := strings.Contains(e.Context, "PL/pgSQL function ") || strings.Contains(e.Context, `SQL function "`)
-	return isFromFunction && e.Code != sqlerr.LockNotAvailable && e.Code != sqlerr.ObjectInUse ||
-		e.Code == sqlerr.InsufficientPrivilege && strings.Contains(e.Message, "violates row-level security policy")
-}
-
-// isPermanent reports whether the same statement would fail again. An error that is not known to be
-// permanent counts as temporary, because the sender then keeps its points.
-func isPermanent(err error) bool {
-	return IsRowError(err) || slices.Contains([]string{"0A", "42"}, errorClass(err))
 }
 
 // backOff waits for a random time before the next attempt, at most 128 ms.

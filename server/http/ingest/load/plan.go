@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -14,7 +15,9 @@ import (
 
 // column is the column of a tag or field.
 type column struct {
-	name string
+	// sentAs is the tag or field that the column takes, which may differ from its name in case.
+	name, sentAs string
+	role         schema.ColumnRole
 	// ordinal is the position in the table, if the column exists.
 	ordinal int
 	// typ is types.Invalid for a column that the table lacks and that no accepted point needs.
@@ -31,31 +34,36 @@ type column struct {
 
 // plan says how the points of a table are written.
 type plan struct {
+	// Table.Name becomes the name of the target, which may differ from the measurement.
 	*point.Table
+	measurement string
 	// target is nil if the table does not exist.
 	target *schema.Table
-	// isRedirected says that Name begins with the request's origin; see findTable.
-	isRedirected bool
 	// time is the ordinal of the column for the points' time. key has the ordinals of the primary key or unique
 	// index by which a point finds its row, and is empty if points are appended.
 	time int
 	key  []int
+	// isNullDistinct says that the key finds no row by a NULL.
+	isNullDistinct bool
+	// isTimeInferred says that the mapping should record time; see chooseTime.
+	isTimeInferred bool
 	// checkTime, unless nil, refuses the times at which a row would be lost.
 	checkTime func(int64) error
 	// columns corresponds to Table.Columns.
 	columns []column
 	// missing counts the columns that the accepted points need and the table lacks.
 	missing int
-	// unmarked has the columns of their tags that need a tagMark.
-	unmarked []column
+	// records has the statements that add what they show to the mapping of the target.
+	records []string
 	// accepted has the indexes of the points that fit the table.
 	accepted []int32
 	// refusal is why the first of the other points does not fit.
 	refusal error
 	// refusals says that of each such point by its index, if the batch lists rejected lines.
 	refusals map[int]error
-	// ddlFailure, once set, is why neither the table nor any column can be added.
-	ddlFailure error
+	// ddlFailure, once set, is why neither the table nor any column can be added. recordFailure is why the
+	// mapping cannot be changed.
+	ddlFailure, recordFailure error
 
 	// The remaining fields are set by arrange.
 
@@ -69,41 +77,39 @@ type plan struct {
 
 // match sorts the points into those that fit the target, given the columns that can be added to it,
 // and those that do not. A point that is refused adds no column.
-func (p *plan) match(b *point.Batch, target *schema.Table) {
-	p.target, p.missing, p.accepted, p.refusal = target, 0, slices.Grow(p.accepted[:0], len(p.Points)), nil
-	if p.refusals, p.unmarked = nil, nil; b.ListsLines {
+func (p *plan) match(b *point.Batch, target *schema.Table, mayFold bool) {
+	p.target, p.missing, p.accepted, p.refusal = target, 0, slices.Grow(p.accepted[:0], len(p.Points)), p.recordFailure
+	if p.refusals, p.key, p.isTimeInferred = nil, nil, false; b.ListsLines {
 		p.refusals = map[int]error{}
 	}
-	existing := map[string]column{}
 	room := point.MaxColumns - 3 // for the built-in columns
-	var changingKey []string
 	if target != nil {
-		for i := range target.Columns {
-			c := &target.Columns[i]
-			existing[c.Name] = column{ordinal: i, typ: c.Type.ID, exists: true}
-		}
-		if p.refusal = p.chooseKey(existing); p.refusal != nil {
-			return
-		}
-		changingKey = p.changingKeyColumns()
-		room = point.MaxColumns - len(target.Columns)
+		room, p.refusal = point.MaxColumns-len(target.Columns), cmp.Or(p.refusal, p.chooseKey())
 	}
+	if p.refusal != nil {
+		return
+	}
+	find := p.columnFinder(mayFold)
 	// A table without series IDs is the user's own design, in which a tag may be meant for the key.
-	if _, hasSeries := existing[point.SeriesColumn]; hasSeries || target == nil {
-		b.SeparateTagsFromFields(p.Table, func(name string) (exists, isText bool) {
-			c := existing[name]
-			return c.exists, c.typ == types.Text || c.typ == types.Varchar
+	if target == nil || find(point.SeriesColumn).exists {
+		b.SeparateTagsFromFields(p.Table, func(name string) (holdsTags, holdsNumbers bool) {
+			c := find(name)
+			hasSibling := func(suffix string) bool { return c.exists && find(point.Shorten(name+suffix)).exists }
+			if c.typ == types.Text || c.typ == types.Varchar {
+				return c.role == schema.TagRole || hasSibling("_field"), false
+			}
+			return c.role == schema.TagRole, c.role == schema.FieldRole || hasSibling("_tag")
 		})
 	}
 	p.columns = make([]column, len(p.Columns))
 	for i, name := range p.Columns {
-		p.columns[i] = existing[name]
-		p.columns[i].name = name
+		p.columns[i] = find(name)
 	}
 	if target != nil {
 		p.chooseParsed(b)
 	}
 
+	checkKey := p.keyChecker(b)
 	seriesFits := make([]bool, len(p.Series))
 	for i, pt := range p.Points {
 		var tags []point.Value
@@ -119,8 +125,8 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 			micros, _ := splitTime(pt.Time)
 			err = p.checkTime(micros - vector.EpochUnixMicro)
 		}
-		if err == nil && changingKey != nil {
-			err = p.checkKey(b, pt, changingKey)
+		if err == nil && checkKey != nil {
+			err = checkKey(pt)
 		}
 		if err != nil {
 			if p.refusal == nil {
@@ -142,39 +148,27 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 			p.columns[v.Column].isField = true
 		}
 	}
-	for _, c := range p.columns {
-		if c.isTag && c.exists && p.needsMark(c.ordinal) {
-			p.unmarked = append(p.unmarked, c)
-		}
-	}
 }
 
 // chooseKey sets time and key. It returns an error if a table that a user has created cannot take points.
-func (p *plan) chooseKey(columns map[string]column) error {
+func (p *plan) chooseKey() (err error) {
 	t := p.target
-	isTime := func(i int) bool {
-		return i >= 0 && (t.Columns[i].Type.ID == types.Timestamptz || t.Columns[i].Type.ID == types.Timestamp)
+	if p.time, p.isTimeInferred, err = p.chooseTime(); err != nil {
+		return err
 	}
-	// A column with the protocol's name wins, unless the user has declared another one.
-	if p.time = t.Column(point.TimeColumn); !isTime(p.time) || isTime(t.Time) && t.TimeChoice == schema.TimeDeclared && !slices.Contains(t.PrimaryKey(), p.time) {
-		p.time = t.Time
-	}
-	if !isTime(p.time) {
-		return errors.New("the table needs a time column of type timestamptz")
-	}
-	if p.key = t.PrimaryKey(); !slices.Contains(p.key, p.time) {
+	if p.key, p.isNullDistinct = t.PrimaryKey(), true; !slices.Contains(p.key, p.time) {
 		p.key = nil
 		isKey := func(x schema.Index) bool {
 			return x.Referable() && !x.IsUnfinished() && slices.Contains(x.Columns(), p.time)
 		}
 		if i := slices.IndexFunc(t.Indexes, isKey); i >= 0 {
-			p.key = t.Indexes[i].Columns()
+			p.key, p.isNullDistinct = t.Indexes[i].Columns(), !t.Indexes[i].NullsNotDistinct
 		}
 	}
-	if c := columns[point.SeriesColumn]; c.exists && c.typ != types.Int8 {
+	if i := t.Column(point.SeriesColumn); i >= 0 && t.Columns[i].Type.ID != types.Int8 {
 		return errors.New(`the column "series_id" must be of type bigint`)
 	}
-	if c := columns[point.NanosColumn]; c.exists && c.typ != types.Int2 {
+	if i := t.Column(point.NanosColumn); i >= 0 && t.Columns[i].Type.ID != types.Int2 {
 		return errors.New(`the column "time_ns" must be of type smallint`)
 	}
 	return nil
@@ -209,6 +203,8 @@ func (p *plan) checkPoint(tags, fields []point.Value, room int) error {
 	for _, values := range [2][]point.Value{tags, fields} {
 		for _, v := range values {
 			switch c := &p.columns[v.Column]; {
+			case c.sentAs != p.Columns[v.Column]:
+				return fmt.Errorf("the column %q takes the tag or field %q; add a column with that very name, so that both have one", c.name, c.sentAs)
 			case c.typ == types.Invalid:
 				added++
 			case c.typ == defaultType(v.Kind):
@@ -307,4 +303,14 @@ func asInt(v point.Value) (n int64, ok bool) {
 	}
 	f := math.Float64frombits(v.Bits)
 	return int64(f), f == math.Trunc(f) && f >= -(1<<63) && f < 1<<63
+}
+
+// sentColumn returns the index in columns of the target's column with an ordinal, or -1.
+func (p *plan) sentColumn(ordinal int) int {
+	for i, c := range p.columns {
+		if c.exists && c.ordinal == ordinal && c.sentAs == p.Columns[i] {
+			return i
+		}
+	}
+	return -1
 }

@@ -2,6 +2,7 @@ package load
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/point"
 )
+
+var errSameMicrosecond = errors.New("another point of the series is in the same microsecond; add time_ns to the table's key")
 
 // splitTime splits nanoseconds into microseconds and a remainder that is never negative.
 func splitTime(nanoseconds int64) (micros, rest int64) {
@@ -22,8 +25,11 @@ func splitTime(nanoseconds int64) (micros, rest int64) {
 
 // arrange chooses the columns to write and groups the accepted points into rows, in key order. The
 // points of one row stay in the order of the request, so that a later field replaces an earlier one.
-// It takes out and returns the points that have the key of an earlier point of another series.
-func (p *plan) arrange(b *point.Batch) (colliding []int32) {
+// It takes out and rejects each point that has the key of an earlier one, but another series or time.
+func (p *plan) arrange(b *point.Batch, reject func(point.Point, error)) {
+	if p.comparesTags() {
+		p.identifySeries(b)
+	}
 	p.builtin, p.written = make([]column, 0, 3), make([]int32, 0, len(p.columns))
 	for i := range p.target.Columns {
 		if c := &p.target.Columns[i]; p.isBuiltin(i) {
@@ -68,13 +74,15 @@ func (p *plan) arrange(b *point.Batch) (colliding []int32) {
 		case i == 0 || k.series != first.series || k.time != first.time:
 			first, p.rows = k, append(p.rows, int32(len(p.accepted)))
 		case ranks != nil && p.Series[p.Points[k.point].Series].ID != p.Series[p.Points[first.point].Series].ID:
-			colliding = append(colliding, k.point)
+			reject(p.Points[k.point], errOtherSeries)
+			continue
+		case p.Points[k.point].Time != p.Points[first.point].Time:
+			reject(p.Points[k.point], errSameMicrosecond)
 			continue
 		}
 		p.accepted = append(p.accepted, k.point)
 	}
 	p.rows = append(p.rows, int32(len(p.accepted)))
-	return colliding
 }
 
 // writtenColumns returns the columns of the statements, in order.

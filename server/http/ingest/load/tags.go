@@ -2,9 +2,13 @@ package load
 
 import (
 	"fmt"
+	"hash/maphash"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/base/unicode15"
+	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/point"
@@ -13,12 +17,8 @@ import (
 )
 
 // Points that differ in a tag must not share a row. A series ID ensures that. In a user's table without one, the
-// upsert compares the tags' columns instead. So it has to know those columns, also when a request omits them, and
-// each stored value has to stand for only one tag.
-
-// tagMark ends the comment of a column that has been given a tag, if its type does not suggest that. Like a table's
-// origin, it survives dumps and backups.
-const tagMark = "[tag]"
+// upsert compares the columns that have held a tag instead. It compares values and not spellings, so no column
+// may round two tags to one value.
 
 // errOtherSeries rejects a point that would overwrite one of another series.
 var errOtherSeries = sqlerr.New(sqlerr.CheckViolation, "a point with other tags has the same key and time; add those tags to the table's key")
@@ -28,101 +28,114 @@ func (p *plan) comparesTags() bool {
 	return p.key != nil && p.target.Column(point.SeriesColumn) < 0
 }
 
-// mayBeTag reports whether a column of a user's table may hold a tag. Besides a marked column, any that takes
-// strings counts, and one of integers that identifies something.
-func mayBeTag(t *schema.Table, i int) bool {
-	c := &t.Columns[i]
-	switch typ := c.Type.Base(); {
-	case strings.Contains(c.Comment, tagMark):
-		return true
-	case c.Generated || hasChangingDefault(c):
-		return false
-	case typ.ID == types.Int2 || typ.ID == types.Int4 || typ.ID == types.Int8:
-		return slices.Contains(t.OrderBy, i) || slices.Contains(t.PartitionBy, i) ||
-			slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return slices.Contains(x.Columns(), i) }) ||
-			slices.ContainsFunc(t.ForeignKeys, func(k schema.ForeignKey) bool { return slices.Contains(k.Columns, c.ID) })
-	default:
-		return typ.IsString() || typ.ID == types.UUID || typ.ID == types.Inet || typ.ID == types.Enum
-	}
-}
-
-// needsMark reports whether a later request could not tell that the i-th column of the target holds a tag.
-func (p *plan) needsMark(i int) bool {
-	return p.comparesTags() && !slices.Contains(p.key, i) && !p.isBuiltin(i) && !p.target.Columns[i].Generated && !mayBeTag(p.target, i)
-}
-
-// markTag returns the statement that adds tagMark to a column.
-func (l *loader) markTag(p *plan, c column) string {
-	comment := strings.TrimLeft(p.target.Columns[c.ordinal].Comment+" "+tagMark, " ")
-	return "COMMENT ON COLUMN " + l.qualified(p.Name) + "." + quote(c.name) + " IS " + literal(comment)
-}
-
 // checkTags returns why the rows of a series could be mistaken for those of another.
 func (p *plan) checkTags(b *point.Batch, tags []point.Value) error {
 	for _, v := range tags {
-		c := &p.columns[v.Column]
-		if !c.exists {
-			continue
-		}
-		if p.ddlFailure != nil && p.needsMark(c.ordinal) {
-			return fmt.Errorf("the tag %q must be in the table's key, or have %s in its column's comment: %w", c.name, tagMark, describe(p.ddlFailure))
-		}
-		if typ := p.target.Columns[c.ordinal].Type.Base(); typ.ID != types.Text {
-			tag := string(b.Text(v))
-			stored, err := storedTag(typ, tag)
-			if err != nil {
-				return err
-			}
-			if stored != tag {
-				return fmt.Errorf("the tag %s=%.100q would be stored as %.100q, and so be merged with that series; send it in that form", c.name, tag, stored)
-			}
+		if _, err := p.storedText(b, v); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// storedTag returns the one spelling that stands for the value to which a column converts a tag.
-func storedTag(typ types.Type, tag string) (string, error) {
-	settings := value.Default()
-	d, err := value.Parse(typ, tag, settings)
-	switch {
-	case err != nil:
-		return "", err
-	case typ.ID == types.Bool && d.I != 0:
-		return "true", nil
-	case typ.ID == types.Bool:
-		return "false", nil
-	case typ.ID == types.Bpchar:
-		return strings.TrimRight(d.S, " "), nil
+// storedText returns a text that is equal for the values that a column takes for equal, or an error if the column would round it.
+func (p *plan) storedText(b *point.Batch, v point.Value) (string, error) {
+	var sent string
+	switch v.Kind {
+	case point.String:
+		sent = string(b.Text(v))
+	case point.Bool:
+		return strconv.FormatUint(v.Bits, 10), nil
+	default:
+		sent = asNumeric(v).String()
 	}
-	return value.Text(typ, d, settings), nil
+	c := &p.columns[v.Column]
+	if !c.exists || p.target.Columns[c.ordinal].Type.ID == types.Text {
+		return sent, nil
+	}
+	typ, settings := p.target.Columns[c.ordinal].Type.Base(), value.Default()
+	d, err := value.Parse(typ, sent, settings)
+	if err != nil {
+		return "", err
+	}
+	stored := value.Text(typ, d, settings)
+	if stored != sent && !isSameValue(typ, sent, stored) {
+		return "", fmt.Errorf("the column %q would store %.100q as %.100q, and so merge the points of different series", c.name, sent, stored)
+	}
+	// These types print equal values in different ways.
+	switch {
+	case typ.ID == types.Citext:
+		return unicode15.Lower(stored), nil
+	case typ.ID == types.Numeric && strings.Contains(stored, "."):
+		return strings.TrimSuffix(strings.TrimRight(stored, "0"), "."), nil
+	}
+	return stored, nil
 }
 
-// seriesColumns returns the names of the columns in which a row of another series may differ although its key is equal.
-// t is the target, or a later version of it, in which other requests may have added or marked tags.
-func (p *plan) seriesColumns(t *schema.Table) (names []string) {
-	switch {
-	case p.key == nil || p.keyHas(point.SeriesColumn):
+// isSameValue reports whether two texts are equal in the most precise type of the family of typ.
+func isSameValue(typ types.Type, a, b string) bool {
+	switch typ.ID {
+	case types.Numeric, types.Float4, types.Float8:
+		x, errX := decimal.Parse(a)
+		y, errY := decimal.Parse(b)
+		return errX == nil && errY == nil && x.Cmp(y) == 0
+	case types.Varchar, types.Name, types.Char:
+		return a == b
+	case types.Bpchar: // it only drops blanks, which do not count in its comparisons
+		return true
+	case types.Date, types.Timestamp:
+		typ = types.Of(types.Timestamptz)
+	}
+	precise := func(text string) string {
+		d, err := value.Parse(typ.Plain(), text, value.Default())
+		if err != nil {
+			return text
+		}
+		return value.Text(typ.Plain(), d, value.Default())
+	}
+	return precise(a) == precise(b)
+}
+
+// identifySeries gives the series of a table without series IDs new ones, which depend on the values of their
+// tags and not on their spelling.
+func (p *plan) identifySeries(b *point.Batch) {
+	if !slices.ContainsFunc(p.columns, func(c column) bool { return c.isTag && c.parsedAs != "" }) {
+		return
+	}
+	type tag struct {
+		column int32
+		text   string
+	}
+	seed := maphash.MakeSeed()
+	for i := range p.Series {
+		var sum uint64
+		for _, v := range b.Values(p.Series[i].Tags) {
+			text, _ := p.storedText(b, v) // the points of a bad tag are rejected already
+			sum += maphash.Comparable(seed, tag{v.Column, text})
+		}
+		p.Series[i].ID = int64(sum)
+	}
+}
+
+// sameSeries returns the conditions under which a stored row with a point's key belongs to that point's series.
+// t is the target, or a later version of it in which other requests may have recorded more tags.
+func (p *plan) sameSeries(t *schema.Table) (conditions []string) {
+	if p.key == nil || p.keyHas(point.SeriesColumn) {
 		return nil
-	case !p.comparesTags():
-		return []string{point.SeriesColumn}
 	}
+	comparesTags := p.comparesTags()
 	for i := range t.Columns {
-		c, sent := &t.Columns[i], column{}
-		if at := slices.Index(p.Columns, c.Name); at >= 0 {
-			sent = p.columns[at]
-		}
-		switch {
-		case i < len(p.target.Columns) && p.isBuiltin(i):
-		case slices.Contains(p.key, i):
-			// Such a key may take two spellings for equal, like the numbers 1.0 and 1.00.
-			if sent.isTag && sent.parsedAs != "" {
-				names = append(names, c.Name)
-			}
+		c := &t.Columns[i]
 		// The stored row may have a tag that no point of this request has.
-		case sent.isTag, !sent.isField && mayBeTag(t, i), strings.Contains(c.Comment, tagMark):
-			names = append(names, c.Name)
+		isTag := c.Role == schema.TagRole || slices.ContainsFunc(p.columns, func(sent column) bool { return sent.isTag && sent.ordinal == i })
+		if c.Name != point.SeriesColumn && (!isTag || !comparesTags || slices.Contains(p.key, i)) {
+			continue
 		}
+		cast := ""
+		if id := c.Type.Base().ID.Elem(); id == types.JSON || id == types.JSONPath { // these have no equality
+			cast = "::text"
+		}
+		conditions = append(conditions, fmt.Sprintf("stored.%[1]s%[2]s IS NOT DISTINCT FROM excluded.%[1]s%[2]s", quote(c.Name), cast))
 	}
-	return names
+	return conditions
 }

@@ -2,8 +2,12 @@ package load
 
 import (
 	"context"
+	"sync"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 const (
@@ -18,10 +22,14 @@ const (
 type Writers struct {
 	memory *semaphore.Weighted
 	limit  int64
+	// mapped is the last result of tablesWithMeasurement for each database, by its ID.
+	mapped sync.Map
 }
 
 // NewWriters returns Writers whose sessions may use so many bytes for wide tables.
-func NewWriters(limit int64) *Writers { return &Writers{semaphore.NewWeighted(limit), limit} }
+func NewWriters(limit int64) *Writers {
+	return &Writers{memory: semaphore.NewWeighted(limit), limit: limit}
+}
 
 // admit takes the memory for one session that runs some transactions. Without wait, ok is false if there is none now.
 func (w *Writers) admit(ctx context.Context, transactions [][]rowRange, wait bool) (release func(), ok bool) {
@@ -40,4 +48,27 @@ func (w *Writers) admit(ctx context.Context, transactions [][]rowRange, wait boo
 		return release, w.memory.Acquire(ctx, bytes) == nil
 	}
 	return release, w.memory.TryAcquire(bytes)
+}
+
+// mappedTables has the tables with the option measurement, by their schema and that option.
+type mappedTables struct {
+	revision int64
+	tables   map[[2]string][]*schema.Table
+}
+
+// tablesWithMeasurement returns the tables of a schema whose mapping names a measurement. It searches
+// the catalog once after each change.
+func (w *Writers) tablesWithMeasurement(view *catalog.View, namespace, measurement string) []*schema.Table {
+	cached, _ := w.mapped.Load(view.DatabaseID())
+	m, ok := cached.(*mappedTables)
+	if !ok || m.revision != view.TablesRev() {
+		m = &mappedTables{view.TablesRev(), map[[2]string][]*schema.Table{}}
+		for _, t := range view.Tables() {
+			if key := [2]string{t.Namespace, t.Mapping.Measurement}; key[1] != "" {
+				m.tables[key] = append(m.tables[key], t)
+			}
+		}
+		w.mapped.Store(view.DatabaseID(), m)
+	}
+	return m.tables[[2]string{namespace, measurement}]
 }
