@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
-	"github.com/dejaq/fasti/internal/gotest"
 )
 
 var (
@@ -54,7 +53,6 @@ type newModel func(*world) model
 
 // explore runs the seeds that the flags ask for, each with a mix of the models' actions.
 func explore(t *testing.T, models ...newModel) {
-	gotest.Slow(t)
 	fastitest.Parallel(t)
 	steps, began := chosenSteps(t), time.Now()
 	isOver := func(done uint64) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // world is what the models of one run share: the server, its clock, and the log of the run.
@@ -164,6 +165,7 @@ func (w *world) exec(format string, args ...any) []string {
 
 // TestModelOfRestarts tests the generator with the smallest model: a table keeps its rows across restarts.
 func TestModelOfRestarts(t *testing.T) {
+	gotest.Slow(t)
 	explore(t, func(w *world) model {
 		sum := 0
 		insert := func() {
@@ -174,7 +176,9 @@ func TestModelOfRestarts(t *testing.T) {
 		return model{
 			setUp:   func() { w.exec("CREATE TABLE numbers (at timestamptz, n int)") },
 			actions: []action{{100, insert}, {1, func() { w.restart(nil) }}},
-			check:   func() { require.Equal(w, []string{fmt.Sprint(sum)}, w.query("SELECT coalesce(sum(n), 0) FROM numbers")) },
+			check: func() {
+				require.Equal(w, []string{fmt.Sprint(sum)}, w.query("SELECT coalesce(sum(n), 0) FROM numbers"))
+			},
 		}
 	})
 }
