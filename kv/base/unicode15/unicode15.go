@@ -14,6 +14,7 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -70,6 +71,29 @@ func otherCase(r, other rune) rune {
 		return other
 	}
 	return r
+}
+
+// LaterCases returns the characters that Go folds into another one, although they have no other case in this version.
+// The caller must not change the list.
+var LaterCases = sync.OnceValue(func() []rune {
+	// Unicode 15.1 has made these three pairs of existing characters.
+	list := []rune{0x0390, 0x1fd3, 0x03b0, 0x1fe3, 0xfb05, 0xfb06}
+	for _, cases := range unicode.CaseRanges {
+		for r := rune(cases.Lo); r <= rune(cases.Hi); r++ {
+			if other := unicode.SimpleFold(r); otherCase(r, other) != other {
+				list = append(list, r)
+			}
+		}
+	}
+	return list
+})
+
+// EqualFold is bytes.EqualFold.
+func EqualFold(a, b []byte) bool {
+	if !bytes.EqualFold(a, b) {
+		return false
+	}
+	return slices.EqualFunc(bytes.Runes(a), bytes.Runes(b), func(x, y rune) bool { return x == y || !slices.Contains(LaterCases(), x) })
 }
 
 // Lower is strings.ToLower.

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/dejaq/fasti/kv/base/unicode15"
 )
 
 // Regexp is a compiled regular expression. It matches as PostgreSQL's backend/regex does, after
@@ -655,7 +657,7 @@ func (r *Regexp) repeats(n *part, i, j int) bool {
 	}
 	same := bytes.Equal
 	if n.fold {
-		same = bytes.EqualFold
+		same = unicode15.EqualFold
 	}
 	have := r.text[r.caps[2*n.group]:r.caps[2*n.group+1]]
 	if len(have) == 0 || i == j {

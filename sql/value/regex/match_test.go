@@ -65,3 +65,31 @@ func TestRegexOfManyClasses(t *testing.T) {
 	_, err = Compile(strings.Repeat(`\w`, 100), Flags{})
 	require.NoError(t, err)
 }
+
+// A pattern that ignores case knows only the pairs of Unicode 15.0, in characters, classes and back references.
+func TestRegexKeepsItsCases(t *testing.T) {
+	for _, c := range []struct {
+		pattern, text string
+		matches       bool
+	}{
+		{`\W`, "\u0264", false},
+		{`\w`, "\u0264", true},
+		{"\u0390", "\u1fd3", false},
+		{"\u0390+", "\u0390", true},
+		{`\uFB05`, "\ufb06", false},
+		{"[\u0264a]", "\ua7cb", false},
+		{"[\u0264a]", "A", true},
+		{"[^\u0264a]", "\ua7cb", true},
+		{"[^\u0264a]", "A", false},
+		{"***=\u019b", "\ua7dc", false},
+		{`^(.)\1$`, "\u0264\ua7cb", false},
+		{`^(.)\1$`, "éÉ", true},
+		{"é{2}", "Éé", true},
+	} {
+		re, err := Compile(c.pattern, Flags{IgnoreCase: true})
+		require.NoError(t, err)
+		matches, err := re.Match([]byte(c.text))
+		require.NoError(t, err)
+		require.Equal(t, c.matches, matches, "%q ~* %q", c.text, c.pattern)
+	}
+}

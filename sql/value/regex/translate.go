@@ -1,6 +1,7 @@
 package regex
 
 import (
+	"bytes"
 	"errors"
 	"regexp"
 	"regexp/syntax"
@@ -91,13 +92,17 @@ func Compile(pattern string, f Flags) (*Regexp, error) {
 			return nil, err
 		}
 	}
-	source, t := regexp.QuoteMeta(pattern), translator{in: pattern, flags: f}
-	if !f.Literal {
-		if err := t.run(); err != nil {
-			return nil, err
+	t := translator{in: pattern, flags: f}
+	if f.Literal {
+		for _, c := range pattern {
+			at := t.out.Len()
+			t.out.WriteString(regexp.QuoteMeta(string(c)))
+			t.keepCases(at)
 		}
-		source = t.out.String()
+	} else if err := t.run(); err != nil {
+		return nil, err
 	}
+	source := t.out.String()
 	switch {
 	case f.NewlineSensitive:
 		source = "(?m)" + source
@@ -167,9 +172,11 @@ func syntaxError(err error) error {
 type translator struct {
 	in    string
 	pos   int
-	out   strings.Builder
+	out   bytes.Buffer
 	flags Flags
 	open  []openGroup
+	// stableAtoms has the results of withStableCases.
+	stableAtoms map[string]string
 	// closed has for each group that captures whether it is closed, which a back reference needs.
 	closed []bool
 
@@ -237,11 +244,13 @@ func (t *translator) run() error {
 			t.out.WriteByte(c)
 			t.pos++
 		default:
-			t.out.WriteByte(c)
-			t.pos++
+			_, size := utf8.DecodeRuneInString(t.in[t.pos:])
+			t.out.WriteString(t.in[t.pos : t.pos+size])
+			t.pos += size
 		}
-		if t.out.Len() > at && utf8.RuneStart(c) && c != ')' && c != '{' {
+		if t.out.Len() > at && c != ')' && c != '{' {
 			t.atom = at
+			t.keepCases(at)
 		}
 	}
 	return nil
@@ -442,7 +451,7 @@ func (t *translator) element(rest string) error {
 			return invalidRegex("invalid collating element")
 		}
 	}
-	ranged := strings.HasPrefix(behind, "-") && !strings.HasPrefix(behind, "-]") || strings.HasSuffix(t.out.String(), "-")
+	ranged := strings.HasPrefix(behind, "-") && !strings.HasPrefix(behind, "-]") || bytes.HasSuffix(t.out.Bytes(), []byte("-"))
 	if kind == "=" && ranged {
 		return invalidRegex("invalid character range")
 	}
