@@ -20,8 +20,7 @@ type Column struct {
 	Type types.Type
 }
 
-// maxArena bounds the text of one column in one batch, so that offsets fit 32
-// bits; a batch that reaches it ends early.
+// maxArena bounds a line, and so the text of one column in one batch, so that offsets fit 32 bits.
 const maxArena = 1 << 30
 
 // column builds one column of a batch: vector.MaxRows slots that are used again by

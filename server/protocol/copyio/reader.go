@@ -21,6 +21,8 @@ const (
 	chunk = 256 << 10
 	// maxLine is the longest line or binary row.
 	maxLine = 64 << 20
+	// batchText is the size of its values at which a batch ends. Its consumers copy a batch several times.
+	batchText = 4 << 20
 )
 
 // Reader turns the bytes of COPY FROM STDIN into batches.
@@ -31,7 +33,7 @@ type Reader struct {
 	columns []*column
 	null    []byte
 	batch   vector.Batch
-	// maxRows bounds the rows of a batch, and maxText the bytes in each of its columns.
+	// maxRows bounds the rows of a batch, and maxText the bytes of its values of variable length.
 	maxRows, maxText int
 	// special are the bytes that may matter for where a line ends.
 	special [256]bool
@@ -94,7 +96,7 @@ const (
 func NewReader(next func() ([]byte, error), o Options, table string, columns []Column, s *value.Settings) (*Reader, error) {
 	r := &Reader{
 		next: next, options: o, table: table, null: []byte(o.Null), step: chunk, longest: maxLine,
-		maxRows: vector.MaxRows, maxText: maxArena,
+		maxRows: vector.MaxRows, maxText: batchText,
 		bad: -1, quoteAt: -1, slashAt: -1, returnAt: -1,
 	}
 	if spare, ok := spareBuffers.Get().(*[]byte); ok {
@@ -144,7 +146,7 @@ func (r *Reader) AllowLines(bytes int) { r.longest = min(bytes, maxArena) }
 // variable length exceed maxBytes. It always has at least one row.
 func (r *Reader) LimitBatches(maxRows, maxBytes int) {
 	r.maxRows = min(max(maxRows, 1), vector.MaxRows)
-	r.maxText = min(maxBytes/max(len(r.columns), 1), maxArena)
+	r.maxText = min(maxBytes, batchText)
 }
 
 // spareBuffers has the read buffers of closed Readers, of at most a chunk each.
@@ -235,14 +237,13 @@ func (r *Reader) read() (rows int, err error) {
 	return rows, nil
 }
 
-// full reports whether a column's text leaves no room for another line.
+// full reports whether the text of the batch leaves no room for another line.
 func (r *Reader) full() bool {
+	text := 0
 	for _, c := range r.columns {
-		if len(c.v.Arena) > r.maxText {
-			return true
-		}
+		text += len(c.v.Arena)
 	}
-	return false
+	return text > r.maxText
 }
 
 // more reads on when the line at pos has no end yet: at least a chunk, and as much
