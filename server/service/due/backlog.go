@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -13,7 +15,7 @@ import (
 
 // The Backlog of a group takes at most maxCounted index entries, and then one more for each shard and due_by value. An index that
 // begins with due_by is read for at most maxCountedOfValue entries of a value in each shard.
-// A Backlog lists at most maxValues values.
+// A Backlog lists at most maxValues values, those that have waited longest.
 const maxCounted, maxCountedOfValue, maxValues = 50_000, 1000, 10_000
 
 // Backlog describes the rows of a table with a due_column in some groups. Its times are values of that column, and
@@ -41,11 +43,23 @@ func NewBacklog() *Backlog { return &Backlog{Oldest: never, Unseen: never, Value
 func (b *Backlog) addPart(key string, p Part) {
 	if have, ok := b.Values[key]; ok {
 		p = Part{have.Rows + p.Rows, min(have.Oldest, p.Oldest), have.IsCounted && p.IsCounted}
-	} else if len(b.Values) == maxValues {
-		b.skip(p.Oldest)
+	}
+	// Trimming sorts all values, so it waits until they are twice too many.
+	if b.Values[key] = p; len(b.Values) >= 2*maxValues {
+		b.trim()
+	}
+}
+
+// trim keeps the maxValues values whose oldest rows are the earliest.
+func (b *Backlog) trim() {
+	if len(b.Values) <= maxValues {
 		return
 	}
-	b.Values[key] = p
+	byAge := slices.SortedFunc(maps.Keys(b.Values), func(x, y string) int { return cmp.Compare(b.Values[x].Oldest, b.Values[y].Oldest) })
+	b.skip(b.Values[byAge[maxValues]].Oldest)
+	for _, key := range byAge[maxValues:] {
+		delete(b.Values, key)
+	}
 }
 
 func (b *Backlog) skip(from int64) { b.Unseen, b.HasUnseen = min(b.Unseen, from), true }
@@ -63,6 +77,7 @@ func (b *Backlog) Add(o *Backlog) {
 
 // Settle makes Values true of the whole table, once all groups have been added.
 func (b *Backlog) Settle() {
+	b.trim()
 	rest, uncounted := b.Rows, []string(nil)
 	for key, p := range b.Values {
 		switch {
@@ -103,6 +118,7 @@ func (s *Service) Backlog(ctx context.Context, g *replica.Group, table schema.Ta
 	if errors.Is(err, errTableChanged) {
 		return nil, nil
 	}
+	b.trim()
 	return b, err
 }
 
