@@ -40,6 +40,8 @@ func TestPoppingSeesAllRows(t *testing.T) {
 				b.both(push)
 			case i%41 == 0:
 				other.both(push)
+			case i%3 == 0: // a producer's rows in the middle make the transaction watch the keys that others write
+				other.both(fmt.Sprintf("INSERT INTO q VALUES (%d)", 750_000+i))
 			case i%100 == 20:
 				b.both("SAVEPOINT s")
 			case i%100 == 70:
@@ -59,7 +61,7 @@ func TestPoppingSeesAllRows(t *testing.T) {
 }
 
 // A read of one series of a table without a key sees the transaction's inserts, updates, moves and deletions, and
-// does not examine its rows of other series, nor all of a long one.
+// does not examine its rows of other series, nor all of a long one, even if it has updated them.
 func TestSeriesInLongTransaction(t *testing.T) {
 	gotest.Slow(t)
 	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
@@ -90,6 +92,11 @@ func TestSeriesInLongTransaction(t *testing.T) {
 		b.both("INSERT INTO meter SELECT timestamptz '2026-01-01' + g * interval '1 us', g % 2, g FROM generate_series(1, 10000) g")
 		const latest = "SELECT n FROM meter WHERE device = '1' AND ts > '2025-12-01' ORDER BY ts DESC LIMIT 1"
 		for range 100 { // the writes are indexed only after some scans
+			b.check(latest)
+		}
+		checkExamined(t, b, latest, 100)
+		b.both("UPDATE meter SET n = -n WHERE ts > '2025-12-01'")
+		for range 100 {
 			b.check(latest)
 		}
 		checkExamined(t, b, latest, 100)

@@ -2,6 +2,7 @@ package queues
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -148,4 +149,44 @@ func TestSizeCountsRowsInMemory(t *testing.T) {
 	exec(t, conn, fill)
 	expect(t, conn, `SELECT raw_bytes = (SELECT sum(bytes) FROM fasti.shards), bytes > raw_bytes / 3, bytes = pg_total_relation_size('messages')
 		FROM fasti.tables`, "(t,t,t)")
+}
+
+// The size of a table with a quota returns to what it was after long rows have passed through it, whichever way they have
+// left, and short rows that pass through it free none of the room of long ones.
+func TestQuotaDoesNotDrift(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	const long, size = "repeat(md5(i::text), 500)", "SELECT sum(bytes) FROM fasti.shards WHERE table_name = 'messages'"
+	for _, layout := range []string{"PRIMARY KEY (id))", "PRIMARY KEY (id, at))", "CHECK (id <> 0))"} {
+		exec(t, conn, "DROP TABLE IF EXISTS messages; CREATE TABLE messages (id int, at timestamptz NOT NULL, owner text, body text, "+layout+
+			" WITH (max_size = '50MB', partitions = 1)")
+		exec(t, conn, "INSERT INTO messages SELECT -i, '2025-01-01', NULL, CASE WHEN i < 5 THEN "+long+" ELSE 'x' END FROM generate_series(1, 500) i")
+		var before int64
+		require.NoError(t, conn.QueryRow(t.Context(), size).Scan(&before))
+		require.Greater(t, before, int64(64000))
+		for _, body := range []string{long, "'ping'"} {
+			for _, leave := range []string{
+				"DELETE FROM messages WHERE id > 0",
+				"UPDATE messages SET owner = 'worker' WHERE id > 0; DELETE FROM messages WHERE id > 0",
+				"UPDATE messages SET id = id + 1000, body = left(body, 3) WHERE id > 0; MERGE INTO messages USING (SELECT) s ON id > 0 WHEN MATCHED THEN DELETE",
+			} {
+				exec(t, conn, "INSERT INTO messages SELECT i, '2025-01-01', NULL, "+body+" FROM generate_series(1, 100) i")
+				exec(t, conn, leave)
+			}
+		}
+		expect(t, conn, size, fmt.Sprintf("(%d)", before))
+	}
+}
+
+// With more values of due_by than the view lists, it has those that have waited longest.
+func TestBacklogOfManyValues(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	exec(t, conn, `CREATE TABLE messages (id int PRIMARY KEY, tenant int, at timestamptz NOT NULL) WITH (due_column = 'at', due_by = 'tenant');
+		CREATE INDEX ON messages (tenant, at)`)
+	exec(t, conn, "INSERT INTO messages SELECT i, i, now() - i * 7919 % 30011 * interval '1 s' FROM generate_series(1, 30000) i")
+	expect(t, conn, `SELECT count(*), array_agg(due_by ORDER BY oldest_due) = ARRAY(SELECT tenant::text FROM messages ORDER BY at LIMIT 10000)
+		FROM fasti.queues WHERE NOT is_total`, "(10000,t)")
 }

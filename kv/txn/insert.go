@@ -212,6 +212,7 @@ func (w *table) pack(l *writebuf.Buffer, shard schema.ShardID, rows []uint16, id
 		before := ws.Len()
 		ws.Begin(shard, w.t.Snapshot.readTS)
 		w.announce(ws, shard, 1, w.loadedTimes(mvcc.Pack, rows[:n]))
+		ws.NoteGrowth(w.statedSize(rows[:n]))
 		ws.Add(mvcc.Pack, mvcc.None, binary.BigEndian.AppendUint64(nil, ids[rows[0]]), w.part)
 		if err := l.Wrote(ws, before); err != nil {
 			return err
@@ -243,11 +244,19 @@ func (w *table) put(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKin
 		if err != nil {
 			return err
 		}
-		n, size := w.enc.Fit(rows, max(need, replica.MaxInline-writebuf.BlockRoom-ws.Len()))
+		// An insert that states its size is written alone, because a size belongs to the one write that follows it.
+		run, growth := rows, int64(0)
+		if kind != mvcc.Replace && w.statesSizes() {
+			run, growth = rows[:1], w.statedSize(rows[:1])
+		}
+		n, size := w.enc.Fit(run, max(need, replica.MaxInline-writebuf.BlockRoom-ws.Len()))
+		if kind == mvcc.Replace {
+			growth = w.growthOf(rows[:n])
+		}
 		before := ws.Len()
 		ws.Begin(shard, w.seenAt())
 		w.announce(ws, shard, n, w.loadedTimes(kind, rows[:n]))
-		ws.NoteGrowth(w.growthOf(rows[:n]))
+		ws.NoteGrowth(growth)
 		w.enc.AppendWrites(ws, kind, check, rows[:n], size, ids)
 		if err := l.Wrote(ws, before); err != nil {
 			return err

@@ -90,6 +90,10 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		return err
 	}
 	w.useOld(old)
+	defer func() { w.growth = w.growth[:0] }()
+	if err := w.measureDeletes(ctx, locators, rows, old); err != nil {
+		return t.fail(err)
+	}
 	w.removedKeys = nil // those of a batch that has failed
 	var at located
 	for _, row := range rows.Selection() {
@@ -124,6 +128,7 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16)
 	before := ws.Len()
 	ws.Begin(r.shard, w.seenAt())
 	w.announce(ws, r.shard, 1, w.deletedTime(r.rowKey, row))
+	ws.NoteGrowth(w.growthOf([]uint16{row}))
 	ws.Add(mvcc.Delete, mvcc.Unchanged, r.rowKey, nil)
 	if err := r.list.Wrote(ws, before); err != nil {
 		return err
@@ -346,7 +351,7 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 	if len(move) == 0 {
 		return w.recordSlices(ctx) // a row may have changed its slice within a merged shard
 	}
-	w.growth = w.growth[:0] // a row that moves is counted as a new one
+	w.measureMoves(move)
 	return w.move(ctx, own, locators, b.Cols, move, ids)
 }
 

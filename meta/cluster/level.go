@@ -53,6 +53,8 @@ const (
 	// LevelBackupMarkers lets a node ask others whether they see a directory for backups. An earlier release lacks the call.
 	LevelBackupMarkers = 16
 
+	// LevelRowSizes lets a write state the size of its row. An earlier release would count that row twice.
+	LevelRowSizes = 17
 	// LevelSenderMappings lets a table record how points map to its columns. An earlier release would forget that record.
 	LevelSenderMappings = 17
 	// LevelTableZones lets a table record the time zone of its local times. An earlier release would forget that zone.

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -54,6 +55,9 @@ type shard struct {
 	logsRows   bool
 	unloggedTS schema.Timestamp
 
+	// keyWatches changes under mu, and the applier also reads it without.
+	keyWatches atomic.Pointer[[]*KeyWatch]
+
 	// What the entry being applied adds: the applier's.
 	addRows, addBytes int64
 	addChurn          int64
@@ -63,6 +67,7 @@ type shard struct {
 	addChange         loggedChange
 	addUnknownTS      schema.Timestamp // for changeLog.unknownTS
 	addLogged         bool             // rowLog has all rows of the entry so far
+	addKeyWatches     []*KeyWatch      // those that have seen all of it
 	touched           bool
 }
 
@@ -284,6 +289,9 @@ func (m *machine) touch(s *shard, w *mvcc.Write, ts schema.Timestamp) {
 	if m.markTouched(s); s.addLogged {
 		m.rowLog.note(s, w, ts)
 	}
+	if s.addKeyWatches != nil {
+		m.noteKey(s, w)
+	}
 	s.addRows += w.Delta()
 	s.addBytes += w.Growth
 	s.addChurn++
@@ -293,6 +301,7 @@ func (m *machine) touch(s *shard, w *mvcc.Write, ts schema.Timestamp) {
 		size -= keys.VersionLen - 1 // a part's key has no timestamp
 	}
 	switch {
+	case w.Growth != 0: // the write has stated its size
 	case w.Kind == mvcc.Delete:
 		s.deleted++
 	case w.Index && w.Kind.Tombstone():
@@ -308,13 +317,13 @@ func (m *machine) touch(s *shard, w *mvcc.Write, ts schema.Timestamp) {
 // markTouched lists a shard as changed by the current entry.
 func (m *machine) markTouched(s *shard) {
 	if !s.touched {
-		s.touched = true
+		s.touched, s.addKeyWatches = true, s.watching()
 		m.touched = append(m.touched, s)
 		s.addLogged = !m.isWritingAhead && m.rowLog.tracked != nil && m.rowLog.tracked(s.id.Table)
 	}
 }
 
-// liveBytes returns the size of a shard after deletes, which take the mean of its rows.
+// liveBytes returns the size of a shard after deletes that have not stated their size. They take the mean of its rows.
 func liveBytes(bytes, rows, deleted int64) int64 {
 	if all := rows + deleted; deleted > 0 && all > 0 {
 		bytes -= bytes / all * deleted
@@ -330,6 +339,9 @@ func (s *shard) after() shardState {
 		aheadTS: max(s.aheadTS, s.addAheadTS),
 	}
 	n.bytes = liveBytes(s.bytes+s.addBytes, n.rows, s.deleted)
+	if n.rows == 0 && s.addRows < 0 && s.deleted == 0 {
+		n.bytes = 0 // the rows may have been added by another measure than the one that their deletes have stated
+	}
 	if n.maxRows > 0 && n.rows >= n.maxRows {
 		n.full = true
 	}
@@ -354,6 +366,7 @@ func (m *machine) publishShards() {
 		m.logged.publish(s)
 		s.publishChurn()
 		n := s.after()
+		s.publishKeyWatches(n.lastTS)
 		s.page.table.growth.add(begun, n.bytes-s.bytes)
 		m.shards.update(s, &n)
 		s.addRows, s.addBytes, s.deleted, s.addTS, s.addOver, s.touched = 0, 0, 0, 0, 0, false

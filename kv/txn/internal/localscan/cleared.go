@@ -1,8 +1,10 @@
 package localscan
 
 import (
+	"cmp"
 	"errors"
 
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/copies"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -35,10 +37,11 @@ func (s *Scan) skipCleared(own *writebuf.View, newer *mvcc.Overlay, u *read.Unit
 
 	shard := copies.SeenAt(s.env.Columns.Facts.NewestCommit(u.Group, u.First), s.at)
 	cleared, rest := all.Split(note.Bound)
+	doubtful, watch := s.doubtfulPart(cleared, note, shard, u)
 	// Another transaction may have committed a key among the deleted ones. The note then holds only up to the first
 	// stored key, which is far if the transaction has deleted its own rows.
-	if shard.Copy(note.Commit) != copies.Current {
-		stored, err := m.firstKey(u, cleared, nil)
+	if !doubtful.IsEmpty() {
+		stored, err := m.firstKey(u, doubtful, nil)
 		if err != nil {
 			return all, err
 		} else if stored != nil {
@@ -49,7 +52,7 @@ func (s *Scan) skipCleared(own *writebuf.View, newer *mvcc.Overlay, u *read.Unit
 	if err != nil {
 		return all, err
 	}
-	note = writebuf.Cleared{Bound: all.BoundBefore(first)}
+	note = writebuf.Cleared{Bound: all.BoundBefore(first), Watch: watch, At: s.at}
 	if commit, ok := shard.Stamp(); ok {
 		note.Commit = commit
 	}
@@ -60,6 +63,29 @@ func (s *Scan) skipCleared(own *writebuf.View, newer *mvcc.Overlay, u *read.Unit
 		}
 	}
 	return rest, nil
+}
+
+// doubtfulPart returns the part of a cleared range into which other transactions may have written since it was noted.
+// It also returns the watch for the next note, which may be nil.
+func (s *Scan) doubtfulPart(cleared writebuf.Range, note writebuf.Cleared, shard copies.Shard, u *read.Unit) (writebuf.Range, *replica.KeyWatch) {
+	g, watch, doubtful := s.env.Host.Group(u.Group), note.Watch, cleared
+	if note.At > s.at {
+		watch = nil
+	}
+	if shard.Copy(note.Commit) == copies.Current {
+		return writebuf.Range{}, watch
+	}
+	if g == nil {
+		return cleared, nil
+	}
+	if written, isKnown := g.FirstWritten(watch); isKnown {
+		_, doubtful = cleared.Split(cleared.BoundBefore(written))
+	}
+	// The caller is about to read that part at its own snapshot. So a new watch can begin here if that has all commits.
+	if commit, isSeen := shard.Stamp(); isSeen && !doubtful.IsEmpty() {
+		watch = cmp.Or(g.WatchKeys(u.First, commit, cleared.Start(), cleared.Desc), watch)
+	}
+	return doubtful, watch
 }
 
 // newPlainScanner returns a scanner of all entries of the scan's index, or of its rows if it has none.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/writeindex"
 	"github.com/dejaq/fasti/meta/schema"
@@ -27,8 +28,8 @@ type Range struct {
 // IsEmpty reports whether the range has no room for a key.
 func (r Range) IsEmpty() bool { return bytes.Compare(r.From, r.To) >= 0 }
 
-// start returns the bound at which the scan begins.
-func (r Range) start() []byte {
+// Start returns the bound at which the scan begins.
+func (r Range) Start() []byte {
 	if r.Desc {
 		return r.To
 	}
@@ -78,6 +79,10 @@ func (r Range) FirstValue(o *mvcc.Overlay) (key []byte) {
 type Cleared struct {
 	Bound  []byte
 	Commit schema.Timestamp
+	// Watch, unless nil, knows the keys that other transactions have written since. It serves only readers at or
+	// above At, because an earlier one sees rows that were deleted meanwhile.
+	Watch *replica.KeyWatch
+	At    schema.Timestamp
 	// upTo is the position of the last of those writes.
 	upTo writeindex.Position
 }
@@ -120,11 +125,11 @@ func (v *View) BeginsWithDeletion(r Range) (isDeletion bool, err error) {
 // Cleared returns what is known about the start of a range, given the writes that have been indexed since it was noted.
 func (v *View) Cleared(r Range) (Cleared, error) {
 	v.cleared.mu.Lock()
-	note, ok := v.cleared.byStart[rangeStart{string(r.start()), r.Desc}]
+	note, ok := v.cleared.byStart[rangeStart{string(r.Start()), r.Desc}]
 	v.cleared.mu.Unlock()
 	// An inner statement may have seen writes that this one does not.
 	if !ok || note.upTo > v.older.End() {
-		return Cleared{Bound: r.start()}, nil
+		return Cleared{Bound: r.Start()}, nil
 	}
 	empty, _ := r.Split(note.Bound)
 	err := v.older.Since(note.upTo).Scan(empty.From[:len(empty.From)-1], empty.To[:len(empty.To)-1], r.Desc, func(key, value []byte) bool {
@@ -139,7 +144,7 @@ func (v *View) Cleared(r Range) (Cleared, error) {
 // NoteCleared records a note about the start of a range for later statements.
 func (v *View) NoteCleared(r Range, note Cleared) {
 	const noteBytes = 96
-	c, start := v.cleared, rangeStart{string(r.start()), r.Desc}
+	c, start := v.cleared, rangeStart{string(r.Start()), r.Desc}
 	note.Bound, note.upTo = bytes.Clone(note.Bound), v.older.End()
 	c.mu.Lock()
 	defer c.mu.Unlock()

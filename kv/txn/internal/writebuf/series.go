@@ -21,11 +21,11 @@ import (
 // The row IDs of a table without a primary key say nothing about the series, so a scan of one series would have
 // to read all of the transaction's rows. The index therefore has each write to such a table a second time:
 //
-//	an insert         insertedPrefix, hash of the series, locator up to the shard, time, row key
-//	any other write   changedPrefix, locator
+//	an insert or an update          insertedPrefix, hash of the series, locator up to the shard, time, row key
+//	the first change of a stored row  changedPrefix, locator
 //
-// A deletion does not name its series, so every scan lays all of the second kind over the stored rows.
-
+// A change does not name the series that the stored row had, so every scan lays all of the second kind over the stored
+// rows, as deletions. A row that the transaction has inserted itself needs no such entry, however often it changes.
 // These prefixes begin with the system group, which has no rows.
 const insertedPrefix, changedPrefix = "\x00\x00\x00\x00i", "\x00\x00\x00\x00c"
 
@@ -70,10 +70,19 @@ func seriesPrefix(t *schema.Table, lead vector.Datum) []byte {
 	return slices.Clip(binary.BigEndian.AppendUint64([]byte(insertedPrefix), hash))
 }
 
-// addToSeries adds the second entry of a row's write.
+// addToSeries adds the further entries of a row's write.
 func (s *sortedWrites) addToSeries(ctx context.Context, codec *mvcc.Codec, locator []byte, w *mvcc.Write, at writeindex.Position) error {
-	if w.Kind != mvcc.Insert || mvcc.IsStub(w.Value) {
-		return s.index.Add(ctx, append([]byte(changedPrefix), locator...), w.Value, at)
+	hasRow := len(w.Value) > 0 && !mvcc.IsStub(w.Value)
+	if w.Kind != mvcc.Insert || !hasRow {
+		s.hasChanges = true
+		// The view lacks the writes that have not been flushed, which only costs a needless entry.
+		_, isWritten, err := s.index.View(math.MaxUint64).Get(locator)
+		if err == nil && !isWritten {
+			err = s.index.Add(ctx, append([]byte(changedPrefix), locator...), nil, at)
+		}
+		if err != nil || !hasRow {
+			return err
+		}
 	}
 	row, err := codec.Row(locator[keys.RowOffset:], w.Value)
 	if err != nil {
@@ -87,15 +96,17 @@ func (s *sortedWrites) addToSeries(ctx context.Context, codec *mvcc.Codec, locat
 	return s.index.Add(ctx, key, w.Value, at)
 }
 
-// SeriesRows returns the indexed rows that a transaction has inserted into some series of one unit.
+// SeriesRows returns the indexed rows that a transaction has inserted or updated in some series of one unit.
 type SeriesRows struct {
 	// Lo and Hi are the first and the last wanted time. The caller may narrow them between two calls of Next.
 	Lo, Hi int64
 	// Others are the writes that the caller lays over the stored rows. They have none of the rows that Next returns.
 	Others *mvcc.Overlay
 
-	older          writeindex.View
-	newer, changed *mvcc.Overlay
+	older writeindex.View
+	newer *mvcc.Overlay
+	// hasChanges means that older may have a later write of a row than the one in its series.
+	hasChanges bool
 	// first and last are the locators of the unit's outer shards, without a row key.
 	first, last []byte
 	// isTimed means that the keys have the times of all rows.
@@ -114,7 +125,7 @@ func (v *View) HasSeries(spec *read.Spec, codec *mvcc.Codec) bool {
 // Series divides the writes in a unit of such a scan. newer is the result of Newer.
 func (v *View) Series(spec *read.Spec, u *read.Unit, newer *mvcc.Overlay) (*SeriesRows, error) {
 	r := &SeriesRows{
-		Lo: spec.Lo, Hi: spec.Hi, older: v.older, newer: newer, desc: spec.Order.Desc,
+		Lo: spec.Lo, Hi: spec.Hi, older: v.older, newer: newer, hasChanges: v.hasChanges, desc: spec.Order.Desc,
 		first: keys.AppendRowPrefix(nil, u.Group, u.First), last: keys.AppendRowPrefix(nil, u.Group, u.Last),
 		isTimed: v.order.isTimed && (u.First.Start > 0 || u.Last.Start < 0), // the rows without a time are at 0
 	}
@@ -130,10 +141,9 @@ func (v *View) Series(spec *read.Spec, u *read.Unit, newer *mvcc.Overlay) (*Seri
 		changed = append(changed, mvcc.OverlayEntry{Key: key[len(changedPrefix):], Value: value})
 		return true
 	})
-	if len(changed) > 0 {
-		r.changed = mvcc.NewOverlay(changed)
+	if r.Others = newer; len(changed) > 0 {
+		r.Others = newer.Over(mvcc.NewOverlay(changed))
 	}
-	r.Others = newer.Over(r.changed)
 	return r, err
 }
 
@@ -175,16 +185,14 @@ func (r *SeriesRows) Next(add func(locator, value []byte) bool) (more bool, err 
 	return false, nil
 }
 
-// isNewest reports whether an inserted row has not been written again.
+// isNewest reports whether a row has not been written again.
 func (r *SeriesRows) isNewest(locator, value []byte) (bool, error) {
 	if _, ok := r.newer.Get(locator); ok {
 		return false, nil
 	}
-	change, ok := r.changed.Get(locator)
-	if !ok || len(change) > 0 && !mvcc.IsStub(change) {
-		return !ok, nil
+	if !r.hasChanges {
+		return true, nil
 	}
-	// A row that has moved to another shard and back was inserted after its deletion.
 	newest, _, err := r.older.Get(locator)
 	return bytes.Equal(newest, value), err
 }

@@ -29,19 +29,22 @@ type sortedWrites struct {
 	// sent describes the index that a site keeps of the same writes.
 	sent sentWrites
 	// order is the zero value unless the index also has all its rows by series.
-	order   seriesOrder
-	cleared clearedRanges
+	order seriesOrder
+	// hasChanges says that those entries may be of updates and deletes too.
+	hasChanges bool
+	cleared    clearedRanges
 }
 
 // indexedWrites is what one statement sees of a sortedWrites.
 type indexedWrites struct {
-	older   writeindex.View
-	order   seriesOrder
-	cleared *clearedRanges
+	older      writeindex.View
+	order      seriesOrder
+	hasChanges bool
+	cleared    *clearedRanges
 }
 
 func (s *sortedWrites) view(seen Position) indexedWrites {
-	return indexedWrites{s.index.View(seen.inIndex()), s.order, &s.cleared}
+	return indexedWrites{s.index.View(seen.inIndex()), s.order, s.hasChanges, &s.cleared}
 }
 
 // truncate forgets the writes after a position.
