@@ -142,8 +142,8 @@ test-race-sessions: test-binary
 test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL 15
 	@set -- $(ORACLES); [ $$# = 0 ] || bash e2e/with-postgres.sh $(GOTEST) -p 1 -run '^TestOracle' "$$@"
 
-# The server of the end-to-end suites, built once for all of them. It checks its plans; see planner/barriers.go.
-CHECKS_PLANS = -ldflags '-w -X github.com/dejaq/fasti/planner.checksPlans=on'
+# The server of the end-to-end suites, built once for all of them. It checks its plans (planner/barriers.go), and counts the uses of optimizations.
+CHECKS_PLANS = -ldflags '-w -X github.com/dejaq/fasti/planner.checksPlans=on -X github.com/dejaq/fasti/internal/optimization.countsUses=on'
 # go build touches its output even if nothing has changed, which would discard the suites' cached results.
 test-binary:
 	$(GO) build $(CHECKS_PLANS) -o bin/test/built ./cmd/fasti

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -75,6 +76,8 @@ type Options struct {
 	UntilLevelRises string
 	// ForcesBuckets plans every sort, window and aggregation as if its input were large, for tests.
 	ForcesBuckets bool
+	// Off has the optimizations that the plan does without.
+	Off optimization.Set
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
 	RawLocators bool
 	// Placeholders names the literals that are bound as parameters. It may be nil.
@@ -267,17 +270,18 @@ func surroundings(o Options) resolve.Options {
 
 // optimize sets the plan of a statement with a logical tree.
 func (p *Prepared) optimize(st *bound.Statement, o Options) (err error) {
-	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate}
+	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate, Off: o.Off}
 	options.Partitions = func() rules.Partitions { return bind.NewPartitions(bind.New(surroundings(o))) }
 	p.ChangesSettings, p.ChangesSettingsPerRow = logical.ChangesSettings(st.Root)
 	options.ChangesSettings, p.RecallsValues = p.ChangesSettings, mayRecallValues(st, o.View)
 	if p.HidesRows = logical.HasBarrier(st.Root); p.HidesRows && isChecking() {
 		noteOwnCalls(st.Root)
 	}
-	if p.Plan, err = p.planTree(st.Root, st.Out, options, o); err != nil || !p.HidesRows {
+	if p.Plan, err = p.planTree(st.Root, st.Out, options, o); err != nil || !p.HidesRows || !o.Off.Allows(optimization.PrecomputedValues) {
 		return err
 	}
 	if root, values := rules.Precompute(st.Root, &options); values != nil {
+		optimization.PrecomputedValues.Count()
 		n := &physical.Precompute{Otherwise: p.Plan, First: len(st.Params) + 1, Values: values}
 		n.Input, err = p.planTree(root, st.Out, options, o)
 		p.Plan = n
@@ -298,7 +302,12 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 	if p.ChangesSettings {
 		return p.choosePaths(root, out, options, o)
 	}
-	bounded, first, values := rules.BoundWindows(root, &options)
+	var first int
+	var values []expr.Expr
+	bounded := options.Optional(optimization.WindowBounds, root, func(n logical.Node) logical.Node {
+		n, first, values = rules.BoundWindows(n, &options)
+		return n
+	})
 	plan, err := p.choosePaths(bounded, out, options, o)
 	if values == nil || err != nil {
 		return plan, err
@@ -310,12 +319,13 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 // choosePaths completes the plan of a tree to which the rules have been applied.
 func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rules.Options, o Options) (physical.Node, error) {
 	if !p.ChangesSettingsPerRow { // a kept table would keep the rows of the first setting
-		root = rules.KeepSmallTables(root, options)
+		root = options.Optional(optimization.KeptSmallTables, root, func(n logical.Node) logical.Node { return rules.KeepSmallTables(n, options) })
 	}
-	if p.HidesRows {
+	precomputes := p.HidesRows && o.Off.Allows(optimization.PrecomputedValues)
+	if precomputes {
 		root = rules.PrecomputePerRow(root, &options)
 	}
-	if p.HidesRows && p.ChangesSettings && !p.ChangesSettingsPerRow {
+	if precomputes && p.ChangesSettings && !p.ChangesSettingsPerRow {
 		root = rules.PrecomputeLate(root, &options)
 	}
 	if o.Placeholders != nil {
@@ -324,7 +334,7 @@ func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rul
 	paths := path.Options{
 		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
 		NextID: options.NextID, Params: options.Params,
-		ChangesSettings: options.ChangesSettings,
+		ChangesSettings: options.ChangesSettings, Off: o.Off,
 	}
 	chosen := path.Choose(root, paths)
 	p.MissedDueIndexes = path.MissedDueIndexes(root, chosen, paths)
@@ -336,12 +346,16 @@ func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rul
 	chosen = withoutBarriers(chosen)
 	p.Effect = logical.EffectOf(chosen)
 	plan := lower.Plan(chosen, out)
-	if p.Effect >= expr.Raises || p.Routines || p.ChangesSettings || logical.Volatile(chosen) {
-		return plan, nil
+	isSerial := p.Effect >= expr.Raises || p.Routines || p.ChangesSettings || logical.Volatile(chosen)
+	if !isSerial && o.Off.Use(optimization.ParallelSteps) {
+		plan = lower.Parallelize(plan, lower.ParallelOptions{
+			Tables: paths.Tables, IsTemplate: o.Placeholders != nil && len(o.Placeholders.Uses) > 0, IsForced: o.ForcesBuckets,
+		})
 	}
-	return lower.Parallelize(plan, lower.ParallelOptions{
-		Tables: paths.Tables, IsTemplate: o.Placeholders != nil && len(o.Placeholders.Uses) > 0, IsForced: o.ForcesBuckets,
-	}), nil
+	if o.Off != (optimization.Set{}) || optimization.IsCounting() {
+		switchHints(plan, o.Off)
+	}
+	return plan, nil
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

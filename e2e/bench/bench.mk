@@ -32,6 +32,8 @@ bench.flights = $(report) -run '^TestBench$$'
 bench.writes = $(report) -run 'TestTransactions|TestTPCB|TestKeyedWrites'
 ### planner-costs: the constants of planner/path/cost.go
 bench.planner-costs = ./e2e/bench -run '^$$' -bench PlannerCosts
+### optimizations: the statements of each optimization, with it and without; ONLY selects names
+bench.optimizations = ./e2e/histories -run 'TestGainsOfOptimizations/$(ONLY)' -gains
 ### beside: small commits beside queries, backups and loads of the FLIGHTS
 bench.beside = $(report) -run TestCommitsBesideLongWork
 ### jobs: the speed of background jobs beside 200 commits a second

@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -86,3 +87,8 @@ func mustAtoi(t *testing.T, digits string) int {
 	require.NoError(t, err)
 	return n
 }
+
+var (
+	planStep      = regexp.MustCompile(`actual rows=(\d+) loops=(\d+)`)
+	discardedRows = regexp.MustCompile(`^\s*(Rows Removed by (Filter|Join Keys|Index Recheck)|Rows of Known Keys|Index Entries Skipped|(Rows Skipped in Segments)): (\d+)`)
+)

@@ -145,3 +145,27 @@ func TestRowInExpression(t *testing.T) {
 	}
 	require.Zero(t, b.differences)
 }
+
+// A page stops early although its condition is costly, its subqueries lock rows, or it has several tests with NOT IN.
+func TestPagesStopEarly(t *testing.T) {
+	gotest.Slow(t)
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
+	b.both(`CREATE TABLE log (id int PRIMARY KEY, at int NOT NULL, tenant int, kind int, line text); CREATE INDEX ON log (at); CREATE INDEX ON log (kind, id);
+		INSERT INTO log SELECT g, g * 7919 % 30011, g % 3000, g % 7, md5(g::text) || CASE WHEN g % 199 = 0 THEN ' Timeout' ELSE '' END FROM generate_series(1, 30000) g;
+		CREATE TABLE queues (tenant int PRIMARY KEY, kind int, paused bool); INSERT INTO queues SELECT g, g % 7, g % 50 = 0 FROM generate_series(0, 2999) g;
+		CREATE FUNCTION same(x int) RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN x; END'`)
+	b.both("VACUUM ANALYZE")
+	for _, query := range []string{
+		"SELECT id FROM log WHERE line ~* 'timeout|refused' ORDER BY at DESC LIMIT 10",
+		"SELECT id FROM log WHERE (tenant, kind) NOT IN (SELECT tenant, kind FROM queues WHERE paused) ORDER BY at LIMIT 10",
+		"SELECT id FROM log WHERE tenant NOT IN (SELECT tenant FROM queues WHERE paused) AND id NOT IN (SELECT kind FROM queues) ORDER BY at LIMIT 10",
+		"SELECT id FROM log WHERE tenant IN (SELECT tenant FROM queues WHERE NOT paused FOR UPDATE) ORDER BY id LIMIT 3",
+		"SELECT min(at) FROM log WHERE at > same(3)",
+		"SELECT min(at), max(at) FROM log WHERE at > (SELECT kind FROM queues WHERE tenant = 3 FOR UPDATE)",
+		"SELECT line FROM log WHERE id = same((SELECT kind FROM queues WHERE tenant = 3))",
+		"SELECT id FROM log WHERE kind = (SELECT kind + 7 FROM queues WHERE tenant = 3) ORDER BY id LIMIT same(2) FOR UPDATE",
+	} {
+		checkExamined(t, b, query, 12000)
+	}
+	require.Zero(t, b.differences)
+}

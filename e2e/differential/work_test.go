@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -153,7 +152,7 @@ func (s workStatement) run(t *testing.T, c *pgconn.PgConn, explain bool) (_ resu
 			return plan, math.MaxInt32
 		}
 		require.Empty(t, plan.code, "%s: %s", s, plan.message)
-		return plan, examinedRows(slices.Concat(plan.rows...))
+		return plan, fastitest.ExaminedRows(slices.Concat(plan.rows...), workTables)
 	}
 	r := run(t, c, sql)
 	if !s.isOrdered {
@@ -163,45 +162,9 @@ func (s workStatement) run(t *testing.T, c *pgconn.PgConn, explain bool) (_ resu
 }
 
 var (
-	planStep      = regexp.MustCompile(`actual rows=(\d+) loops=(\d+)`)
-	tableScan     = regexp.MustCompile(`Scan( Backward)?( using \w+)? on (work\.)?work_`)
-	discardedRows = regexp.MustCompile(`^\s*(Rows Removed by (Filter|Join Keys|Index Recheck)|Rows of Known Keys|Index Entries Skipped|(Rows Skipped in Segments)): (\d+)`)
-	joinStep      = regexp.MustCompile(`Join|Nested Loop`)
-	mayJoin       = regexp.MustCompile(`JOIN|USING|\(SELECT`)
-	timeSearch    = regexp.MustCompile(`Time (Bounds|Cond):|Presorted Key: slices`)
-	segmentRead   = regexp.MustCompile(`Segments Read: [1-9]`)
-	sharedPages   = regexp.MustCompile(`^\s*Buffers: shared hit=(\d+)`)
-	// Fasti's plans end with this line. Its figures are totals, where PostgreSQL's are averages for a loop.
-	fastiFooter = regexp.MustCompile(`^Peak Memory`)
+	workTables  = regexp.MustCompile(`^work_`)
+	joinStep    = regexp.MustCompile(`Join|Nested Loop`)
+	mayJoin     = regexp.MustCompile(`JOIN|USING|\(SELECT`)
+	timeSearch  = regexp.MustCompile(`Time (Bounds|Cond):|Presorted Key: slices`)
+	segmentRead = regexp.MustCompile(`Segments Read: [1-9]`)
 )
-
-// examinedRows adds up the rows that the scans of an analyzed plan have returned or dropped. PostgreSQL does
-// not show the index entries that a scan passes over, so they are estimated from the pages that the scan has read.
-func examinedRows(plan []string) (rows int) {
-	// Each search reads a page of each level of the index and the visibility map, and each row may have a page of its own.
-	// A further page is full of entries, and holds at least entriesPerPage of them.
-	const pagesPerSearch, searchesPerLoop, entriesPerPage = 4, 4, 100
-	number := func(s string) int { n, _ := strconv.Atoi(s); return n } // the patterns match digits
-	isScan, loops, before, hasTotals := false, 0, 0, slices.ContainsFunc(plan, fastiFooter.MatchString)
-	for _, line := range plan {
-		if m := planStep.FindStringSubmatch(line); m != nil {
-			if isScan, loops, before = tableScan.MatchString(line), number(m[2]), rows; isScan {
-				rows += max(number(m[1]), 1) * loops
-			}
-		}
-		if m := sharedPages.FindStringSubmatch(line); m != nil && isScan {
-			passed := number(m[1]) - (rows - before) - pagesPerSearch*searchesPerLoop*loops
-			rows = max(rows, number(m[1]), passed*entriesPerPage)
-		}
-		switch m := discardedRows.FindStringSubmatch(line); {
-		case m == nil || !isScan:
-		case m[3] != "": // they count as removed too, but were not read
-			rows -= number(m[4])
-		case hasTotals:
-			rows += number(m[4])
-		default:
-			rows += number(m[4]) * loops
-		}
-	}
-	return rows
-}

@@ -22,7 +22,7 @@ const module = "github.com/dejaq/fasti/"
 // to the innermost listed folder that contains it, and may import its own layer and those before it.
 // This is a statement of policy: do not edit it to make a build pass.
 var layers = []string{
-	"internal/gotest",
+	"internal/gotest", "internal/optimization",
 	"meta",
 	"kv/base", "kv/column", "kv/storage", "kv/scan", "kv/replication", "kv/txn", "kv/cluster",
 	"sql/sqlerr", "sql/value", "sql/syntax", "sql/function", "sql/expr", "sql/routine",

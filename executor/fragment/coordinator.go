@@ -57,8 +57,8 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []
 		plan: f.plan, fileLimit: q.Spool.Limit(), profiled: profiled, brief: wire.IsBrief(q.Go),
 		paced: profiled || f.split.Scan.Order.By != physical.NoOrder && f.rows == math.MaxInt64,
 		options: op.Options{
-			SiteWorkers: q.SiteWorkers,
-			Params:      f.params, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Values: q.Values,
+			SiteWorkers: q.SiteWorkers, Off: q.Off,
+			Params: f.params, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Values: q.Values,
 			BatchRows: q.BatchRows, MemoryLimit: q.Memory.Limit(), WorkMem: q.WorkMem,
 		},
 	}

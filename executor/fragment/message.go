@@ -18,7 +18,7 @@ import (
 const Method = "fragment"
 
 // protocol is the version of the messages in this file, including the plans that they carry.
-const protocol = 8
+const protocol = 9
 
 // messageBytes is the size at which a message of rows is full. Its last block may exceed it.
 const messageBytes = 64 << 10
@@ -103,6 +103,9 @@ func (m *request) encode(version string) []byte {
 	w.Bool(m.profiled)
 	w.Bool(m.brief)
 	w.Len(m.options.SiteWorkers)
+	for _, word := range m.options.Off {
+		w.Uint(word)
+	}
 	return w.B
 }
 
@@ -119,6 +122,9 @@ func decodeRequest(b []byte, version string, zones *value.Zones, decode func(enc
 	m.options = ReadOptions(r, zones)
 	m.fileLimit, m.paced, m.profiled, m.brief = r.Int(), r.Bool(), r.Bool(), r.Bool()
 	m.options.SiteWorkers = int(r.UintMax(math.MaxInt32))
+	for i := range m.options.Off {
+		m.options.Off[i] = r.Uint()
+	}
 	if read = r.Rest(); r.Err() != nil {
 		return nil, nil, r.Err()
 	}

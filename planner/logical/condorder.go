@@ -60,3 +60,19 @@ func isColumn(e expr.Expr) bool {
 
 // wide reports whether e is a value of bytes.
 func wide(e expr.Expr) bool { return vector.KindOf(e.Type()) == vector.Bytes }
+
+// quickSearches only compare bytes.
+var quickSearches = []string{"~~", "!~~", "^@", "starts_with", "length", "octet_length"}
+
+// SearchesValues reports whether a condition searches or converts the text or the document in a column. That takes many
+// times as long as comparing it.
+func SearchesValues(cond expr.Expr) bool {
+	return expr.Any(cond, func(x expr.Expr) bool {
+		call, ok := x.(expr.Call)
+		if !ok || !slices.ContainsFunc(call.Args, func(arg expr.Expr) bool { return wide(arg) && !Constant(arg) }) {
+			return false
+		}
+		sig := operatorOf(call)
+		return sig != nil && sig.Kind != function.Cast && Commutator(sig.Name) == "" && !slices.Contains(quickSearches, sig.Name)
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
@@ -17,7 +18,7 @@ import (
 func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	isOneGroup := !slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return !isFixed(n.Input, k) })
 	if isOneGroup && len(n.Aggs) == 0 && len(n.Keys) > 0 {
-		if p, ok := c.anyRow(n); ok {
+		if p, ok := c.anyRow(n); ok && c.Off.Use(optimization.FirstGroups) {
 			return p
 		}
 	}
@@ -32,12 +33,12 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 		return c.plan(n.Input, allRows().readBy(n)).below(n)
 	}
 	usual := c.whole(n.Input).below(n)
-	if !isRepeatable(n.Input) || !c.mayTry() {
+	if !c.isRepeatable(n.Input) || !c.mayTry() {
 		return usual
 	}
 	usual.cost += c.rows(n.Input) * probeRowCost
 	if isExtreme {
-		if p, ok := c.extremes(n); ok && (choosesOrder(p.node) || p.cost <= max(usual.cost+2*openCost, 2*smallCost)) {
+		if p, ok := c.extremes(n); ok && (choosesOrder(p.node) || p.cost <= max(usual.cost+2*openCost, 2*smallCost)) && c.Off.Use(optimization.Extremes) {
 			return p
 		}
 		return usual
@@ -51,7 +52,9 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	}
 	// If the cost of reading all rows rests on a guess, the first groups of an order are the safer choice.
 	total := c.total(usual, n, g)
-	if p, ok := c.firstGroups(n, g); ok && (c.guessesGroups(n) || choosesOrder(p.node) || p.cost < max(total/margin, min(total, margin*smallCost), 2*smallCost)) {
+	p, ok := c.firstGroups(n, g)
+	isCheaper := ok && (c.guessesGroups(n) || choosesOrder(p.node) || p.cost < max(total/margin, min(total, margin*smallCost), 2*smallCost))
+	if isCheaper && c.Off.Use(optimization.FirstGroups) {
 		return p
 	}
 	if seeks {
@@ -66,7 +69,7 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 // anyRow plans an aggregation that has no calls and at most one group, as that of an EXISTS in the select list has in
 // a nested loop. ok is false if the search for a row might look up many in vain.
 func (c *chooser) anyRow(n *logical.Aggregate) (_ plan, ok bool) {
-	if !isRepeatable(n.Input) || !c.mayTry() {
+	if !c.isRepeatable(n.Input) || !c.mayTry() {
 		return plan{}, false
 	}
 	p := c.plan(n.Input, goal{rows: 1}.readBy(n)).unordered()
@@ -79,7 +82,7 @@ func (c *chooser) anyRow(n *logical.Aggregate) (_ plan, ok bool) {
 // to that of the next.
 func (c *chooser) extremeOfEachGroup(n *logical.Aggregate) (_ plan, ok bool) {
 	s, ok := n.Input.(*logical.Scan)
-	if !ok || len(n.Keys) == 0 || !hasOnlyExtremes(n) || !isRepeatable(s) || len(s.Probes) > 0 || s.Table.Sliced() {
+	if !ok || len(n.Keys) == 0 || !hasOnlyExtremes(n) || !c.isRepeatable(s) || len(s.Probes) > 0 || s.Table.Sliced() {
 		return plan{}, false
 	}
 	order := extremeOrder(&n.Aggs[0])
@@ -98,7 +101,7 @@ func (c *chooser) extremeOfEachGroup(n *logical.Aggregate) (_ plan, ok bool) {
 			g.keys = append(g.keys, physical.SortKey{Expr: k, Desc: isDesc, NullsFirst: isDesc})
 		}
 		g.keys = append(g.keys, order...)
-		if p := c.plan(s, g.readBy(n)); p.leaps && p.keys == len(g.keys) {
+		if p := c.plan(s, g.readBy(n)); p.leaps && p.keys == len(g.keys) && c.Off.Use(optimization.GroupLeaps) {
 			p.cost, p.leaps = cost, false
 			return p.unordered().below(n), true
 		}
@@ -126,7 +129,7 @@ func (c *chooser) distinctSeries(n *logical.Aggregate) (_ plan, ok bool) {
 		}
 	}
 	s, ok := in.(*logical.Scan)
-	if !ok || !s.Table.Sliced() || !isRepeatable(s) || len(s.Probes) > 0 {
+	if !ok || !s.Table.Sliced() || !c.isRepeatable(s) || len(s.Probes) > 0 {
 		return plan{}, false
 	}
 	t := s.Table
@@ -135,6 +138,9 @@ func (c *chooser) distinctSeries(n *logical.Aggregate) (_ plan, ok bool) {
 	}
 	// A condition on another column would make the scan read all rows, and may have an index.
 	if slices.ContainsFunc(s.Ordinals, func(o int) bool { return o != t.Time && o != t.SortedBy()[0] }) {
+		return plan{}, false
+	}
+	if !c.Off.Use(optimization.GroupLeaps) {
 		return plan{}, false
 	}
 	if s.ColumnID(t.Time) == 0 {
@@ -288,27 +294,6 @@ func (c *chooser) chunkOf(n logical.Node) *logical.Chunk {
 
 // few returns the size of a first batch for an expected number of rows.
 func few(rows float64) int { return int(min(math.Ceil(max(rows, 1)), vector.MaxRows)) }
-
-// isRepeatable reports whether n can be read several times, with the same rows and no side effects.
-func isRepeatable(n logical.Node) bool { return repeatsForChunks(n) && !reads(n, isSystemTable) }
-
-func isSystemTable(leaf logical.Node) bool {
-	s, ok := leaf.(*logical.Scan)
-	return ok && s.Virtual
-}
-
-// repeatsForChunks is isRepeatable for the body of a Chunked, which computes a system table only once.
-func repeatsForChunks(n logical.Node) bool {
-	return logical.EffectOf(n) < expr.Raises && !logical.Volatile(n) && !reads(n, func(leaf logical.Node) bool {
-		switch leaf := leaf.(type) {
-		case *logical.Scan:
-			return leaf.Sample != nil
-		case *logical.Input:
-			return true
-		}
-		return false
-	})
-}
 
 // reads reports whether a leaf of n satisfies a test.
 func reads(n logical.Node, test func(leaf logical.Node) bool) bool {

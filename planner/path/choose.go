@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -19,13 +20,19 @@ type Options struct {
 	NextID, Params int
 	// ChangesSettings is the result of logical.ChangesSettings.
 	ChangesSettings bool
+	// Off has the paths that are not considered.
+	Off optimization.Set
 }
 
 // Choose returns root with a path for each scan and a method for each join.
 func Choose(root logical.Node, o Options) logical.Node {
 	c := &chooser{Options: o, est: estimate.Estimator{Source: o.Tables}}
 	c.Params = max(c.Params, logical.LastBoundParam(root))
-	return c.plan(root, allRows()).node
+	root = c.plan(c.storeSubqueries(root), allRows()).node
+	if c.stored == nil {
+		return root
+	}
+	return c.placeSubqueries(root)
 }
 
 // chooser holds the state of one statement's choice.
@@ -44,6 +51,8 @@ type chooser struct {
 	isComparingValues bool
 	// readRows has, by the ID of a WITH query, the most rows that a plan of one of its scans expects to read.
 	readRows map[int]float64
+	// stored has the subqueries that have become WITH queries, by the IDs of those; see once.go.
+	stored map[int]*storedQuery
 }
 
 // goal is what the consumer of a node wants.
@@ -229,6 +238,10 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 		return c.append(n, g)
 	case *logical.Join:
 		return c.join(n, g)
+	case *logical.SingleRow:
+		if q := c.storedAt(n); q != nil {
+			return c.plan(n.Input, allRows()).below(n)
+		}
 	case *logical.Precompute:
 		return c.precompute(n, g)
 	case *logical.Choose:
@@ -241,6 +254,9 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 			return c.sortedWith(n)
 		}
 	case *logical.CTEScan:
+		if q := c.stored[n.ID]; q != nil {
+			return c.scanOfStored(n, q)
+		}
 		c.noteRead(n, g)
 	}
 	var inputs []plan
@@ -313,7 +329,7 @@ func (c *chooser) sort(n *logical.Sort, above goal) plan {
 	}
 	p := c.plan(n.Input, g)
 	if n.Limit >= 0 || n.Count != nil {
-		p.node = limitSlices(p.node, *n)
+		p.node = c.limitSlices(p.node, *n)
 	}
 	if p.keys < len(n.Keys) {
 		p.cost = c.total(p, n.Input, g)
@@ -347,7 +363,7 @@ func (c *chooser) limit(n *logical.Limit, above goal) plan {
 		g.rows += limitGuess
 	}
 	if s, ok := n.Input.(*logical.Scan); ok && s.Target && n.Count != nil {
-		if p, ok := c.limitedChange(n, s, g); ok {
+		if p, ok := c.limitedChange(n, s, g); ok && c.Off.Use(optimization.LimitedChanges) {
 			return p
 		}
 	}
@@ -426,6 +442,9 @@ func (c *chooser) distinctOn(n *logical.DistinctOn, above goal) plan {
 // the order of the partitions.
 func (c *chooser) window(n *logical.Window, above goal) plan {
 	usual := c.whole(n.Input)
+	if !c.Off.Allows(optimization.FirstGroups) {
+		return usual.below(n)
+	}
 	if p, ok := c.streamedWindow(n, above, usual); ok {
 		return p
 	}

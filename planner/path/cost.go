@@ -15,6 +15,8 @@ const (
 	entryCost, fetchCost = 125, 1100
 	// sortRowCost is the cost of sorting a row, and topRowCost that of testing whether it is among the first.
 	sortRowCost, topRowCost = 60, 2
+	// searchCost is the cost of a condition that searches a text or a document of a usual length.
+	searchCost = 300
 	// hashRowCost is the cost of a row in a hash table, and probeRowCost that of searching the table.
 	hashRowCost, probeRowCost = 60, 8
 	// chunkCost is the cost of running the operators for one chunk, and loopCost that for one row of a

@@ -24,4 +24,8 @@
 // An estimate of a key's entries has a low and a high value (estimate.Range). Where those favour different
 // plans, a physical.Choose looks at the data first: see scan_doubt.go and preview.go. A walk in the
 // order of an index gives way to a scan and a sort while it runs, whichever rule has chosen it: see giveway.go.
+//
+// # Side effects
+//
+// Those plans read parts of a statement more than once. once.go says which parts allow that.
 package path

@@ -3,6 +3,7 @@ package path
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -44,12 +45,18 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 		scannedCost = versionRowCost
 	}
 	// The estimate of a narrow scan may be far too low, and the table may have grown.
-	scanCost := max(c.Tables.TableRows(scan.Table), assumedRows) * scannedCost
+	tableRows := max(c.Tables.TableRows(scan.Table), assumedRows)
+	// Both plans test the conditions on each row that they read.
+	testCost := c.costOfConditions(scan)
+	stepCost += testCost
+	scanCost := tableRows * scannedCost
 	// The doubling batches of the walk may run twice as far as they are allowed to.
-	walked := func(cost float64) int { return powerOfTwo(max(cost/stepCost/2, 2*g.rows), maxWalked) }
+	walked := func(cost float64) int {
+		return powerOfTwo(max((cost+tableRows*testCost)/stepCost/2, 2*g.rows), maxWalked)
+	}
 	isShort := isLinear(sort) && walk.rows.High > 0 && walk.rows.High <= float64(walked(scanCost))
 	// A second Choose inside would double the size of the plan for each level of subqueries.
-	if isShort || givesWay(walk.node) || !isRepeatable(sort) || !c.mayTry() {
+	if isShort || givesWay(walk.node) || !c.isRepeatable(sort) || !c.mayTry() {
 		return walk
 	}
 	all := c.whole(sort.Input)
@@ -60,9 +67,31 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 	if !isVersions {
 		budget /= byColumnSpread
 	}
+	if !c.Off.Use(optimization.GivingWay) {
+		return walk
+	}
 	late := sort.With([]logical.Node{all.node})
 	walk.node = &logical.Choose{Branches: []logical.Node{walk.node, late}, Most: walked(budget), Order: sort.Keys, GivesWay: true}
 	return walk
+}
+
+// costOfConditions returns what the costly conditions of a scan take for each row of the table. A scan tests a column with
+// few different values only once for each value.
+func (c *chooser) costOfConditions(n *logical.Scan) (cost float64) {
+	table := c.Tables.Table(n, assumedRows)
+	for _, cond := range n.Filter {
+		if !logical.SearchesValues(cond) {
+			continue
+		}
+		share := 1.0
+		if ids := expr.Columns(cond); len(ids) == 1 {
+			if i := slices.IndexFunc(n.Out, func(col logical.Col) bool { return col.ID == ids[0] }); i >= 0 && table.IsSampled(n.Out[i].Ref()) {
+				share = table.Groups([]expr.Expr{n.Out[i].Ref()}) / table.Rows
+			}
+		}
+		cost += share * searchCost
+	}
+	return cost
 }
 
 // inOrder is plan for a consumer that needs no sort if the result has all keys of g. limit is the most rows

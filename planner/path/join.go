@@ -4,12 +4,12 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 const (
@@ -70,7 +70,7 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 		}
 	}
 	cost := c.total(best, n, g)
-	if p, ok := c.mergeJoin(n, g); ok {
+	if p, ok := c.mergeJoin(n, g); ok && c.Off.Use(optimization.MergeJoins) {
 		best, cost = p, p.cost
 	}
 	isDriven := false
@@ -104,11 +104,15 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 			best, cost, isDriven = p, c.total(p, n, g), true
 		}
 	}
-	if p, ok := c.mergedMembers(n, g); ok && p.cost < cost {
+	if p, ok := c.mergedMembers(n, g); ok && p.cost < cost && c.Off.Use(optimization.MergedMembers) {
 		return p
 	}
-	if p, ok := c.testInChunks(n, g); ok && c.total(p, n, g) < cost/margin {
-		return p
+	if p, ok := c.testInChunks(n, g); ok {
+		// All methods read the whole subquery, so the margin is not about that.
+		shared := min(c.costOfSubqueries(n), cost)
+		if c.total(p, n, g)-shared < (cost-shared)/margin && c.Off.Use(optimization.ChunkedTests) {
+			return p
+		}
 	}
 	if best.node == hashed.node {
 		return c.withPreview(n, hashed)
@@ -223,7 +227,7 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 	if !g.isLimited() && (mayBeMany || !reads(s.inner, c.mayBeLarge)) && len(split(n).LeftKeys) > 0 {
 		return best, false
 	}
-	if chunkCost+lookedUp*probeRowCost >= limit || !s.repeatsInner(g) || !c.mayTry() {
+	if chunkCost+lookedUp*probeRowCost >= limit || !c.repeatsInner(s, g) || !c.mayTry() {
 		return best, false
 	}
 	if len(g.keys) > 0 && outerRows > maxSortedRows && !g.isLocking && !c.plan(s.outer, g).isOrdered() {
@@ -234,7 +238,7 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 		best, ok = c.lookup(s, g, lookedUp)
 	}
 	isFed := ok && best.cost < limit || isBuilt && needed >= outerRows && len(split(n).LeftKeys) > 0
-	if needed*loopCost < limit && isRepeatable(s.inner) && (!isFed || isTest && c.matches(s) > manyMatches || c.hasLargeGroups(s.inner)) {
+	if needed*loopCost < limit && c.isRepeatable(s.inner) && (!isFed || isTest && c.matches(s) > manyMatches || c.hasLargeGroups(s.inner)) {
 		if p, isPossible := c.nestedLoop(s, g); isPossible && (!ok || p.cost < best.cost) {
 			return p, true
 		}
@@ -302,7 +306,7 @@ func exprsOf(keys []physical.SortKey) []expr.Expr {
 func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 	isTest := s.kind == physical.Semi || s.kind == physical.Anti
 	on := estimate.SplitCondition(s.on, logical.Columns(s.outer), logical.Columns(s.inner))
-	if !s.suitsChunks(g) || len(on.LeftKeys) == 0 && (isTest || on.Inequalities == 0) {
+	if !c.suitsChunks(s, g) || len(on.LeftKeys) == 0 && (isTest || on.Inequalities == 0) || !c.Off.Use(optimization.LookupJoins) {
 		return plan{}, false
 	}
 	probed, f := c.probe(s.on, s.outer, s.inner, needed)
@@ -337,30 +341,26 @@ func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 }
 
 // suitsChunks reports whether the join may run once for each chunk of its outer side.
-func (s sides) suitsChunks(g goal) bool {
+func (c *chooser) suitsChunks(s sides, g goal) bool {
 	// The rows of an Input arrive one at a time, and the next may not exist until this one has been answered.
 	isInput := func(leaf logical.Node) bool { _, is := leaf.(*logical.Input); return is }
-	return s.repeatsInner(g) && !reads(s.outer, isInput) && !slices.ContainsFunc(s.on, isUnrepeatable)
+	return c.repeatsInner(s, g) && !reads(s.outer, isInput) && !slices.ContainsFunc(s.on, c.isUnrepeatable)
 }
 
 // repeatsInner reports whether each chunk may read the inner side again. With a system table there,
 // that is worthwhile only if a LIMIT spares the rest of a stored table. The size of a system table
 // is unknown and often small, so a join that needs a partner there might pass over all outer rows.
-func (s sides) repeatsInner(g goal) bool {
-	if isRepeatable(s.inner) {
+func (c *chooser) repeatsInner(s sides, g goal) bool {
+	if c.isRepeatable(s.inner) {
 		return true
 	}
 	needsPartner := s.kind == physical.Inner || s.kind == physical.Semi
-	return !needsPartner && g.isLimited() && repeatsForChunks(s.inner) && reads(s.outer, isStoredTable)
+	return !needsPartner && g.isLimited() && c.repeatsForChunks(s.inner) && reads(s.outer, isStoredTable)
 }
 
 func isStoredTable(leaf logical.Node) bool {
 	s, ok := leaf.(*logical.Scan)
 	return ok && !s.Virtual
-}
-
-func isUnrepeatable(e expr.Expr) bool {
-	return expr.VolatilityOf(e) == function.Volatile || expr.EffectOf(e) >= expr.Raises
 }
 
 // outer plans the side that drives a join, in the whole order of a goal.
@@ -376,7 +376,7 @@ func (c *chooser) outer(n logical.Node, g goal) plan {
 // index, and it stops at the first partner of a semi or anti join.
 func (c *chooser) nestedLoop(s sides, g goal) (_ plan, ok bool) {
 	j, ok := c.parametrized(s)
-	if !ok {
+	if !ok || !c.Off.Use(optimization.NestedLoops) {
 		return plan{}, false
 	}
 	return c.loop(j, c.outer(s.outer, g), g.rows), true
@@ -398,7 +398,7 @@ func (c *chooser) parametrized(s sides) (_ *logical.Join, ok bool) {
 	}
 	var conds []expr.Expr
 	for _, cond := range s.on {
-		if isUnrepeatable(cond) {
+		if hasEffects(cond) {
 			return nil, false
 		}
 		// The join would compute a failing value only for an outer row that has a candidate.

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -23,7 +24,7 @@ func (c *chooser) withPreview(n *logical.Join, p plan) plan {
 		return p
 	}
 	built := c.whole(n.Right)
-	if built.cost < previewedCost || built.rows.Likely > 0 || !isRepeatable(n.Right) {
+	if built.cost < previewedCost || built.rows.Likely > 0 || !c.isInert(n.Right) {
 		return p
 	}
 	if built.rows.IsDoubtful() && (n.Kind == physical.Inner || n.Kind == physical.Semi) {
@@ -39,7 +40,7 @@ func (c *chooser) withPreview(n *logical.Join, p plan) plan {
 	}
 	searched := c.whole(probed)
 	feed := f.take(&searched)
-	if feed == nil {
+	if feed == nil || !c.Off.Use(optimization.JoinPreviews) {
 		return p
 	}
 	// One row more than the Feed takes makes it give up, so it never has only a part of the values.
@@ -89,7 +90,7 @@ func (c *chooser) previewSource(n logical.Node, on []expr.Expr, builtCost float6
 		}
 		return nil
 	}
-	if !isLinear(n) || !streams(n) || logical.EffectOf(n) != expr.Pure || !isRepeatable(n) {
+	if !isLinear(n) || !streams(n) || logical.EffectOf(n) != expr.Pure || !c.isRepeatable(n) {
 		return nil
 	}
 	// Conditions that no key serves can make the preview read all rows before it has enough of them.

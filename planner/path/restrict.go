@@ -3,6 +3,7 @@ package path
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -140,10 +141,13 @@ func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64)
 	if c.ChangesSettings && logical.MaySetSettings(inner) && logical.EffectOf(outer) != expr.Acts {
 		return inner, f // a Feed would read the outer side before the setting has changed
 	}
+	if !c.Off.Allows(optimization.JoinFeeds) {
+		return inner, f
+	}
 	outerColumns, innerColumns := logical.Columns(outer), logical.Columns(inner)
 	var conds []expr.Expr
 	for _, cond := range on {
-		if expr.VolatilityOf(cond) != function.Volatile && !expr.HasRowEffect(cond) && !innerColumns.Covers(cond) && !outerColumns.Covers(cond) {
+		if expr.VolatilityOf(cond) != function.Volatile && !f.hasRowEffect(cond, outerColumns) && !innerColumns.Covers(cond) && !outerColumns.Covers(cond) {
 			conds = append(conds, f.withParams(cond, outerColumns))
 			for _, bound := range span.NetworkBounds(cond) { // the scan cannot compute them from a fed network
 				conds = append(conds, f.withParams(bound, outerColumns))
@@ -171,6 +175,15 @@ func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64)
 		c.Params += f.probe.Params
 	}
 	return probed, f
+}
+
+// hasRowEffect is expr.HasRowEffect, but allows a stable function of the only row of the outer side, as in
+// id = f((SELECT …)). That call has one value for all inner rows.
+func (f *feed) hasRowEffect(cond expr.Expr, outer logical.Set) bool {
+	if f.probe.IsSingle {
+		cond = logical.Rewrite(cond, func(e expr.Expr) (expr.Expr, bool) { return expr.Const{T: e.Type()}, outer.Covers(e) })
+	}
+	return expr.HasRowEffect(cond)
 }
 
 // withParams replaces the largest parts of a condition that read only outer columns by parameters.
@@ -217,5 +230,6 @@ func (f *feed) take(p *plan) *physical.Feed {
 	if p.feeds = others; taken.Values == nil {
 		return nil
 	}
+	optimization.JoinFeeds.Count()
 	return &taken
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -132,7 +133,7 @@ func (c *chooser) scan(n *logical.Scan, g goal) plan {
 	if n.Virtual {
 		return plan{node: &s, cost: openCost}
 	}
-	if p, ok := oneRow(&s, g); ok {
+	if p, ok := c.oneRow(&s, g); ok {
 		return p
 	}
 	p := c.assumingLarge(&s, g)
@@ -145,12 +146,12 @@ func (c *chooser) scan(n *logical.Scan, g goal) plan {
 }
 
 // oneRow plans the lookup of one whole primary key. Small transactions consist of these, so it estimates nothing.
-func oneRow(n *logical.Scan, g goal) (_ plan, ok bool) {
+func (c *chooser) oneRow(n *logical.Scan, g goal) (_ plan, ok bool) {
 	if len(n.Filter) < len(n.Table.Key) {
 		return plan{}, false
 	}
 	spans := span.Conditions{Filter: n.Filter}.Build(primaryKey(n))
-	if len(spans) != 1 || spans[0].Single() < len(n.Table.Key) {
+	if len(spans) != 1 || spans[0].Single() < len(n.Table.Key) || !c.Off.Use(optimization.KeySearches) {
 		return plan{}, false
 	}
 	n.Path = physical.Path{KeySpans: spans, Guards: guards(n), Bounds: span.TimeBounds(n), Implied: span.Implied(n)}
@@ -186,11 +187,11 @@ func (c *chooser) assumingLarge(n *logical.Scan, g goal) plan {
 	original := *n
 	s := c.newScanner(n)
 	p := s.choose(g)
-	if entries, ok := c.partialEntries(&original, g, p); ok {
+	if entries, ok := c.partialEntries(&original, g, p); ok && c.Off.Allows(optimization.IndexScans) && c.Off.Use(optimization.PartialEntries) {
 		return entries
 	}
 	g.reads = nil // a union needs further columns of its branches
-	if union, ok := c.union(&original, g, p); ok {
+	if union, ok := c.union(&original, g, p); ok && c.Off.Use(optimization.ScanUnions) {
 		return union
 	}
 	return p
@@ -317,15 +318,10 @@ func (s *scanner) choose(g goal) plan {
 	case g.isAllRows():
 	case len(g.keys) > 0 && !slices.ContainsFunc(g.keys, func(k physical.SortKey) bool { return !expr.IsConstant(k.Expr) }):
 		best.keys = len(g.keys) // any order will do
-	default:
+	case s.Off.Use(optimization.OrderedScans):
 		best = s.ordered(usual, g, options)
-		if p, ok := s.termsOrSlices(usual, best, g, options); ok {
-			return p
-		}
-		if p, ok := s.orderOrKey(usual, best, g, options); ok {
-			return p
-		}
-		if p, ok := s.keyBeforeSlices(best, g, options); ok {
+		if p, ok := s.counted(usual, best, g, options); ok {
+			optimization.CountedChoices.Count()
 			return p
 		}
 	}
@@ -340,7 +336,24 @@ func (s *scanner) choose(g goal) plan {
 	if len(g.keys) == 0 && g.isLimited() && best.index != nil { // workers would look up rows beyond the limit
 		s.n.IsParallel = false
 	}
+	if !s.Off.Allows(optimization.CountedChoices) {
+		return p
+	}
 	return s.shortestKey(p, best, options)
+}
+
+// counted returns a plan that chooses between the order of best and a narrow key only when it runs.
+func (s *scanner) counted(usual, best choice, g goal, options []option) (p plan, ok bool) {
+	if !s.Off.Allows(optimization.CountedChoices) {
+		return p, false
+	}
+	if p, ok = s.termsOrSlices(usual, best, g, options); ok {
+		return p, true
+	}
+	if p, ok = s.orderOrKey(usual, best, g, options); ok {
+		return p, true
+	}
+	return s.keyBeforeSlices(best, g, options)
 }
 
 // indexForMoments returns the option of an index on the time, if a choice would read whole slices for a time or a
@@ -401,7 +414,7 @@ func (s *scanner) options() (primary, indexes []option) {
 		return all
 	}
 	t := s.n.Table
-	if len(t.Key) > 0 {
+	if len(t.Key) > 0 && s.Off.Allows(optimization.KeySearches) {
 		primary = add(nil, nil, primaryKey(s.n), nil)
 	}
 	if t.Sliced() && len(t.Key) > 0 && t.Key[0] == t.Time { // the slices already serve a range of times
@@ -420,7 +433,7 @@ func (s *scanner) options() (primary, indexes []option) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		predicate, ok := predicateOf(s.n, x)
-		if x.State != schema.IndexReady || !ok {
+		if x.State != schema.IndexReady || !ok || !s.Off.Allows(optimization.IndexScans) {
 			continue
 		}
 		if (x.Inverted || len(s.n.Probes) == 0) && predicate != nil && !logical.Implies(s.n.Filter, logical.Conjunction(predicate)) {
@@ -721,6 +734,7 @@ func (s *scanner) finish(c choice) plan {
 		path.KeySpans = c.primary.spans
 	}
 	if c.index != nil {
+		optimization.IndexScans.Count()
 		path.Index, path.IndexSpans = c.index.index.ID, c.index.spans
 		path.EntryConds = entryConds(n, c.index.index, c.index.spans)
 	} else {

@@ -186,15 +186,15 @@ func (s *scanner) mayTakeOver() bool { return s.n.Sample == nil && !logical.Vola
 // limitSlices passes the limit of a sort on to its planned input, if that is the Choose of keyBeforeSlices. The
 // branch that takes over would otherwise decode and sort whole slices. It may keep other tied rows than those that
 // have been returned. Enough rows remain even then, because the Choose drops at most as many as it has returned.
-func limitSlices(planned logical.Node, top logical.Sort) logical.Node {
+func (c *chooser) limitSlices(planned logical.Node, top logical.Sort) logical.Node {
 	switch in := top.Input.(type) {
 	case *logical.Project:
 		if keys := in.KeysBelow(top.Keys); len(keys) == len(top.Keys) {
 			top.Input, top.Keys = in.Input, keys
-			return plan{node: limitSlices(planned.Inputs()[0], top)}.below(planned).node
+			return plan{node: c.limitSlices(planned.Inputs()[0], top)}.below(planned).node
 		}
 	case *logical.Scan:
-		if n, ok := planned.(*logical.Choose); ok && len(n.Probes) == 0 && isRepeatable(&top) {
+		if n, ok := planned.(*logical.Choose); ok && len(n.Probes) == 0 && c.isRepeatable(&top) {
 			branches := n.Inputs()
 			top.Slices = true
 			branches[0] = top.With(branches[0].Inputs())

@@ -1,6 +1,7 @@
 package path
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -63,6 +64,7 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 	// The options of a key follow each other, and those with a probe come last. One of those is better than
 	// the option without, which would read the rows that the join is going to drop.
 	var probed *option
+	var bounded choice
 	for i := range slices.Backward(options) {
 		o := &options[i]
 		if probed != nil && probed.index == o.index && o.probe == nil {
@@ -84,6 +86,13 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 		if ok && (cost < limit || cost == limit && best.keys == 0) {
 			best, limit = c, cost
 		}
+		if ok && c.keys == len(g.keys) && len(o.spans) == 1 && o.spans[0].Fixed() > 0 && (bounded.keys == 0 || cost < bounded.cost) {
+			bounded = c
+		}
+	}
+	// A walk through a whole key is cheap only for a common value. An index on that value and the order is cheap for all.
+	if key := cmp.Or(best.index, best.primary); key != nil && !key.isRestricted() && bounded.keys > 0 && bounded.cost <= smallCost {
+		best = bounded
 	}
 	best.cost = min(best.cost, highest)
 	return best
@@ -202,7 +211,7 @@ func (s *scanner) keepsWholeGroups(o *option, g goal) bool {
 		if g.groups < len(g.keys) && s.endsOrder(cond, g.keys[g.groups]) {
 			continue
 		}
-		if !decidesAt(o.spans, i) && (!grouped.Covers(cond) || isUnrepeatable(cond) || logical.TellsEqualsApart(cond)) {
+		if !decidesAt(o.spans, i) && (!grouped.Covers(cond) || s.isUnrepeatable(cond) || logical.TellsEqualsApart(cond)) {
 			return false
 		}
 	}
@@ -222,7 +231,7 @@ func (s *scanner) endsOrder(cond expr.Expr, k physical.SortKey) bool {
 	isNotNull := func(ordinal int) bool {
 		return ordinal >= 0 && s.n.ColumnID(ordinal) == column.Index && s.n.Table.Columns[ordinal].NotNull
 	}
-	if !isPlain || isUnrepeatable(cond) || k.NullsFirst && !slices.ContainsFunc(s.n.Ordinals, isNotNull) {
+	if !isPlain || s.isUnrepeatable(cond) || k.NullsFirst && !slices.ContainsFunc(s.n.Ordinals, isNotNull) {
 		return false
 	}
 	if k.Desc {

@@ -49,7 +49,7 @@ func (c *chooser) firstRow(n logical.Node) plan {
 // chunks of the left side. But it reads the whole subquery, so it pays only if that is small.
 func (c *chooser) testInChunks(n *logical.Join, above goal) (_ plan, ok bool) {
 	hasKeys := n.Kind != physical.AntiNull && len(split(n).LeftKeys) > 0
-	if !n.Filters() || hasKeys || !above.isLimited() || len(above.keys) == 0 || !(sides{n.Kind, n.Left, n.Right, n.On}).suitsChunks(above) || !c.mayTry() {
+	if !n.Filters() || hasKeys || !above.isLimited() || len(above.keys) == 0 || !c.suitsChunks(sides{n.Kind, n.Left, n.Right, n.On}, above) || !c.mayTry() {
 		return plan{}, false
 	}
 	g := above.scaled(1 / max(c.rows(n)/c.rows(n.Left), leastKept))
@@ -61,10 +61,21 @@ func (c *chooser) testInChunks(n *logical.Join, above goal) (_ plan, ok bool) {
 	chunk := c.chunkOf(n.Left)
 	test := &logical.Join{Kind: n.Kind, Left: chunk, Right: right.node, On: n.On}
 	body := &logical.Sort{Input: test, Keys: []physical.SortKey{{Expr: chunk.Number.Ref()}}, Limit: -1} // the join may spill
-	// If few rows pass, the chunks have to grow about so many times.
-	const chunks = 4
-	right.cost = chunks * (right.cost + c.rows(n.Right)*hashRowCost)
+	right.cost += c.rows(n.Right) * hashRowCost                                                         // all chunks share one hash table
 	p := combined(&logical.Chunked{Input: left.node, Body: body, Rows: few(g.rows)}, chunkCost, left, right)
 	p.keys = left.keys
 	return p, true
+}
+
+// costOfSubqueries returns what the subqueries of the tests at the top of n cost if they are read in full.
+func (c *chooser) costOfSubqueries(n logical.Node) float64 {
+	test, ok := n.(*logical.Join)
+	if !ok || !test.Filters() || test.Lateral {
+		return 0
+	}
+	cost := c.whole(test.Right).cost + c.rows(test.Right)*hashRowCost
+	if left, ok := test.Left.(*logical.Join); ok && (left.Kind == physical.AntiNull || len(split(left).LeftKeys) == 0) {
+		cost += c.costOfSubqueries(left)
+	}
+	return cost
 }

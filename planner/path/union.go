@@ -108,7 +108,7 @@ func isSplittable(n *logical.Scan, or expr.Or) bool {
 	mayFail := func(cond expr.Expr) bool {
 		return expr.EffectOf(cond) != expr.Pure && !logical.SuitsAllRows(n, cond) && !isIndexed(n, cond)
 	}
-	return expr.EffectOf(or) < expr.Raises && !slices.ContainsFunc(or.Args, func(arm expr.Expr) bool {
+	return !expr.HasRowEffect(or) && !slices.ContainsFunc(or.Args, func(arm expr.Expr) bool {
 		return slices.ContainsFunc(logical.Conjuncts(nil, arm), mayFail)
 	})
 }
@@ -210,7 +210,7 @@ func (c *chooser) unionOf(n *logical.Scan, branches []branch, g goal) plan {
 		scans[i].Filter = logical.CheapFirst(b.filter)
 		own := scans[i]
 		var ok bool
-		if plans[i], ok = oneRow(&own, g); !ok {
+		if plans[i], ok = c.oneRow(&own, g); !ok {
 			plans[i] = c.assumingLarge(&own, g)
 		}
 		isOrdered = isOrdered || plans[i].isOrdered()

@@ -28,7 +28,7 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	// A value that bounds an index comes before the scan in PostgreSQL too, even if its subquery locks rows. But a
 	// disjunction is no reason to run such a subquery before conditions with side effects.
 	hasList := slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.In); return is })
-	if (hasOr || hasList || n != alone) && !isRepeatable(n.Right) && c.mayRunFirst(n.Right) && !isRepeatable(n.Left) {
+	if (hasOr || hasList || n != alone) && !c.isInert(n.Right) && c.mayRunFirst(n.Right) && !c.isRepeatable(n.Left) {
 		return c.feedingValue(alone, g, nil)
 	}
 	if !hasOr && slices.ContainsFunc(n.On, isAny) && g.isLimited() && len(g.keys) > 0 && isLinear(n.Left) && !c.isComparingValues && c.mayTry() {
@@ -172,7 +172,7 @@ func (c *chooser) mergingValue(n *logical.Join, g goal, elements float64) (_ pla
 // mayRunFirst reports whether a scalar subquery may run before the rows that need its value are read. A WITH query
 // runs only once, so it may even lock rows.
 func (c *chooser) mayRunFirst(n logical.Node) bool {
-	if isRepeatable(n) {
+	if c.isRepeatable(n) {
 		return true
 	}
 	switch n.(type) {
@@ -180,7 +180,7 @@ func (c *chooser) mayRunFirst(n logical.Node) bool {
 		return !c.ChangesSettings
 	case *logical.Project, *logical.SingleRow, *logical.Join:
 		isPlain := true
-		logical.Exprs(n, func(e expr.Expr) { isPlain = isPlain && !isUnrepeatable(e) })
+		logical.Exprs(n, func(e expr.Expr) { isPlain = isPlain && !c.isUnrepeatable(e) })
 		return isPlain && !slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return !c.mayRunFirst(in) })
 	}
 	return false

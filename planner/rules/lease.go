@@ -3,6 +3,7 @@ package rules
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -40,7 +41,7 @@ func inlineLease(w *logical.With) logical.Node {
 		switch n = n.With(inputs); n.(type) {
 		case *logical.Update, *logical.Delete:
 			if scans == 1 {
-				f := fetchOf(ReadTargetOnce(MergeProjects(PushDown(Normalize(Decorrelate(n))))).Inputs()[0])
+				f := fetchOf(readTargetOnce(MergeProjects(PushDown(Normalize(Decorrelate(n)))), optimization.Set{}).Inputs()[0])
 				fetches = f != nil && logical.Columns(locked).Has(f.Locator.ID)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/estimate"
@@ -23,6 +24,8 @@ type Options struct {
 	Params int
 	// ChangesSettings is the result of logical.ChangesSettings.
 	ChangesSettings bool
+	// Off has the rules that are not applied.
+	Off optimization.Set
 	// Check is asked between two rules; its error ends them. nil: nothing does.
 	Check func() error
 	// Partitions is called for each scan of a partitioned table.
@@ -45,8 +48,10 @@ type query struct {
 func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error) {
 	var queries []query
 	for w, ok := root.(*logical.With); ok; w, ok = root.(*logical.With) {
-		if root = inlineLease(w); root != nil {
-			continue
+		if o.Off.Allows(optimization.LeaseFetch) {
+			if root = inlineLease(w); root != nil {
+				continue
+			}
 		}
 		all := logical.Set{}
 		for _, c := range w.Out {
@@ -98,14 +103,14 @@ func (q *query) simplify(o Options) error {
 		Decorrelate,
 		func(n logical.Node) logical.Node { return Parametrize(n, &q.nextParam) },
 		Normalize,
-		LateralLastBuckets,
+		o.optional(optimization.LastRows, LateralLastBuckets),
 		PushDown,
-		LateralsFirst,
+		o.optional(optimization.LateralsFirst, LateralsFirst),
 		partitions.expand,
-		MergeProjects,
-		ReadTargetOnce,
-		LimitEarly,
-		LimitWindows,
+		o.optional(optimization.MergedProjections, MergeProjects),
+		func(n logical.Node) logical.Node { return readTargetOnce(n, o.Off) },
+		o.optional(optimization.EarlyLimits, LimitEarly),
+		o.optional(optimization.WindowLimits, LimitWindows),
 	)
 	return cmp.Or(err, partitions.err)
 }
@@ -113,19 +118,19 @@ func (q *query) simplify(o Options) error {
 // optimize applies the remaining rules.
 func (q *query) optimize(o Options, tables estimate.Source) error {
 	return q.apply(o,
-		func(n logical.Node) logical.Node { return DropUnreadJoins(n, q.need) },
-		func(n logical.Node) logical.Node { return newEstimator(tables).LookUpFirstRows(n, &q.nextParam) },
-		func(n logical.Node) logical.Node { return OrderJoins(n, tables) },
-		LastRows,
-		LastRowsOfJoins,
-		FirstRows,
-		TopN,
-		FirstBuckets,
+		o.optional(optimization.UnreadJoins, func(n logical.Node) logical.Node { return DropUnreadJoins(n, q.need) }),
+		o.optional(optimization.FirstRowLookups, func(n logical.Node) logical.Node { return newEstimator(tables).LookUpFirstRows(n, &q.nextParam) }),
+		o.optional(optimization.JoinOrder, func(n logical.Node) logical.Node { return OrderJoins(n, tables) }),
+		o.optional(optimization.LastRows, LastRows),
+		o.optional(optimization.LastRowsOfJoins, LastRowsOfJoins),
+		o.optional(optimization.FirstRows, FirstRows),
+		o.optional(optimization.TopN, TopN),
+		o.optional(optimization.FirstBuckets, FirstBuckets),
 		func(n logical.Node) logical.Node { return Prune(n, q.need) },
 	)
 }
 
-func (q *query) apply(o Options, rules ...func(logical.Node) logical.Node) error {
+func (q *query) apply(o Options, rules ...rule) error {
 	for _, rule := range rules {
 		if q.root = rule(q.root); o.Check == nil {
 			continue

@@ -3,17 +3,18 @@ package rules
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
-// ReadTargetOnce rewrites an UPDATE or DELETE so that it reads each row that it changes only once.
+// readTargetOnce rewrites an UPDATE or DELETE so that it reads each row that it changes only once.
 // The scan of the target passes up the stored values from which old index entries are computed, and
 // a join of the target with rows that a subquery has locked in it becomes a Fetch of those rows.
 // It leaves a write alone whose rows come from a view or from several tables.
-func ReadTargetOnce(root logical.Node) logical.Node {
+func readTargetOnce(root logical.Node, off optimization.Set) logical.Node {
 	switch n := root.(type) {
 	case *logical.Update:
 		if n.Triggers.IsInstead() || n.Routing != nil || n.Table.StoresRollup() && n.Old != nil {
@@ -27,14 +28,14 @@ func ReadTargetOnce(root logical.Node) logical.Node {
 			}
 		}
 		c.KeepsReferences = keepsReferences(n)
-		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime, n.Triggers != nil)
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime, n.Triggers != nil, off)
 		return &c
 	case *logical.Delete:
 		if n.Triggers.IsInstead() || n.Routing != nil || n.Table.StoresRollup() && n.Old != nil {
 			return root
 		}
 		c := *n
-		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, nil, n.OldTime, n.Triggers != nil)
+		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, nil, n.OldTime, n.Triggers != nil, off)
 		return &c
 	}
 	return root
@@ -58,7 +59,7 @@ func keepsReferences(n *logical.Update) bool {
 }
 
 // readOnce returns the rewritten input of a write, and the write's Old. Triggers need the whole row.
-func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []int, withTime, wholeRow bool) (_ logical.Node, old []int) {
+func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []int, withTime, wholeRow bool, off optimization.Set) (_ logical.Node, old []int) {
 	target, _ := sourceOf(input, locator)
 	if target == nil {
 		return input, nil
@@ -92,7 +93,7 @@ func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []i
 	if len(stored) == 0 {
 		old = nil
 	}
-	return markTarget(passUp(input, target, stored), target, assigned), old
+	return markTarget(passUp(input, target, stored), target, assigned, off), old
 }
 
 // sourceOf returns the scan whose column a column of n repeats, and the column's ordinal there. It
@@ -153,14 +154,14 @@ func passUp(n logical.Node, s *logical.Scan, cols []logical.Col) logical.Node {
 }
 
 // markTarget marks the scan of the target below n, or replaces it and its join by a Fetch.
-func markTarget(n logical.Node, target *logical.Scan, assigned []int) logical.Node {
+func markTarget(n logical.Node, target *logical.Scan, assigned []int, off optimization.Set) logical.Node {
 	switch n := n.(type) {
 	case *logical.Scan:
 		c := *n
 		c.Target, c.Assigned = true, assigned
 		return &c
 	case *logical.DistinctOn: // it removes the repetitions of a join, and a Fetch has none
-		input := markTarget(n.Input, target, assigned)
+		input := markTarget(n.Input, target, assigned, off)
 		if fetchOf(input) != nil {
 			return input
 		}
@@ -169,12 +170,12 @@ func markTarget(n logical.Node, target *logical.Scan, assigned []int) logical.No
 		if n.Left == logical.Node(target) {
 			j := *n
 			j.Right = withoutNullRow(j.Right)
-			if locked := lockedPartner(&j, target); locked != nil {
+			if locked := lockedPartner(&j, target); locked != nil && off.Use(optimization.LeaseFetch) {
 				return fetchLocked(&j, target, locked)
 			}
 		}
 	}
-	return towards(n, target, func(in logical.Node) logical.Node { return markTarget(in, target, assigned) })
+	return towards(n, target, func(in logical.Node) logical.Node { return markTarget(in, target, assigned, off) })
 }
 
 // withoutNullRow removes the SingleRow from a scalar subquery with LIMIT 1. It cannot fail there,

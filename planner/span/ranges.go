@@ -81,6 +81,9 @@ func (b *rangeBuilder) add(conds physical.Span, prefix []vector.Datum) bool {
 		if b.values += max(len(values), len(conds[i].Values)); b.isLimited && b.values > maxValues {
 			return false
 		}
+		if end > 1 { // as in q = $1 AND q > $2, which may leave nothing to read
+			values = b.withinBounds(values, conds[:end], b.format.Type(column))
+		}
 		if end < len(conds) && len(values) > 1 {
 			values = distinct(values)
 		}
@@ -93,6 +96,19 @@ func (b *rangeBuilder) add(conds physical.Span, prefix []vector.Datum) bool {
 	}
 	r, isPossible := Between(conds[:end], b.format.Type(column), b.eval)
 	return !isPossible || b.emit(prefix, r)
+}
+
+// withinBounds removes the values that other conditions on their column rule out.
+func (b *rangeBuilder) withinBounds(values []vector.Datum, conds []physical.KeyCond, t types.Type) []vector.Datum {
+	r, isPossible := Between(conds, t, b.eval)
+	if !isPossible {
+		return nil
+	}
+	return slices.DeleteFunc(values, func(d vector.Datum) bool {
+		// The value passes a bound if it is at least as tight a bound itself.
+		own := &keys.Bound{Value: d}
+		return !d.Null && (tighter(r.Lo, own, t, 1) != own || tighter(r.Hi, own, t, -1) != own)
+	})
 }
 
 // distinct removes the repetitions from values.

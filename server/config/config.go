@@ -28,6 +28,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/dejaq/fasti/internal/optimization"
 )
 
 // The roles of a node.
@@ -112,6 +114,8 @@ type Config struct {
 	HoldLevel bool
 	// HoldWork names the background jobs that do not run on this node until fasti.hold_work releases them.
 	HoldWork []string
+	// CachesOff has the caches that the node does without.
+	CachesOff optimization.Set
 	// Groups is how many replication groups a new node creates. Default 8.
 	Groups int
 	// MaxTxnBytes bounds what one transaction writes. Default 1 GiB.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/dejaq/fasti/internal/optimization"
 )
 
 // Flags collects a Config from the command line, the environment and the configuration file. The
@@ -52,6 +54,10 @@ func StartFlags() *Flags {
 	set.DurationVar(&c.RepairAfter, "repair-after", c.RepairAfter, "`duration` for which a node must be down before its replicas are rebuilt elsewhere")
 	set.Func("cache", "`size` of the data cache, such as 512MiB (default a quarter of memory, at most 4GiB)", func(s string) (err error) {
 		c.Cache, err = ParseSize(s)
+		return err
+	})
+	set.Func("caches-off", "comma-separated `names` of caches to do without, or all; see fasti.optimizations", func(s string) (err error) {
+		c.CachesOff, err = optimization.Parse(s, true)
 		return err
 	})
 	set.Func("reserve", "`size` of the disk space set aside to start on a full disk (default: grows with the data, 64MiB to 608MiB)", func(s string) (err error) {

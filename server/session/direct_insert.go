@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/base/shortcut"
 	"github.com/dejaq/fasti/executor/operator/write"
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
@@ -33,7 +34,7 @@ type TableRows struct {
 // that the planner derives, such as a default, a cast, a policy or a trigger.
 func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 	a, err := d.s.runner.Identity.Authority()
-	if err != nil || !d.s.runner.Vars.Values().Shortcuts {
+	if err != nil || !d.s.runner.Vars.Values().Off.Use(optimization.DirectInserts) {
 		return true
 	}
 	// Two more demands are met if they ask nothing of this role and these columns.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/base/spool"
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/column/nested"
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -62,6 +63,10 @@ type Context struct {
 	// CallsRoutines says that the statement may call user-defined functions, which can read and
 	// write tables between any two rows. Workers is 1 then.
 	CallsRoutines bool
+	// Calls is nil unless the statement may remember the results of stable functions.
+	Calls *CallMemo
+	// Off has the optimizations that the statement does without.
+	Off optimization.Set
 	// SiteWorkers is as in Options.
 	SiteWorkers int
 	// Task makes Check wait while long work has to give way. It comes from Go, and may be nil.
@@ -142,6 +147,8 @@ type Options struct {
 	Workers int
 	// SiteWorkers, unless 0, bounds the workers on each node that runs a part of the statement.
 	SiteWorkers int
+	// Off has the optimizations that the statement does without.
+	Off optimization.Set
 	// MemoryLimit in bytes. Default DefaultMemoryLimit.
 	MemoryLimit int64
 	// Memory is the account of the node, which bounds all statements together;
@@ -184,8 +191,8 @@ func NewContext(ctx context.Context, o Options) *Context {
 	}
 	q := &Context{
 		Go: ctx, BatchRows: o.BatchRows, Workers: o.Workers, Memory: NewAccount(o.Memory, o.MemoryLimit), WorkMem: o.WorkMem, Spool: o.Spool, Pool: new(Pool),
-		SiteWorkers: o.SiteWorkers,
-		Values:      o.Values, Now: o.Now, Clock: o.Clock, Expiry: o.Expiry, Params: o.Params, Session: o.Session, System: o.System, Notice: o.Notice,
+		SiteWorkers: o.SiteWorkers, Off: o.Off,
+		Values: o.Values, Now: o.Now, Clock: o.Clock, Expiry: o.Expiry, Params: o.Params, Session: o.Session, System: o.System, Notice: o.Notice,
 	}
 	q.Task = admission.TaskOf(ctx)
 	q.Memory.statement = true
@@ -199,8 +206,8 @@ func NewContext(ctx context.Context, o Options) *Context {
 func (q *Context) Child(ctx context.Context) *Context {
 	return &Context{
 		Go: ctx, Task: q.Task, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
-		SiteWorkers: q.SiteWorkers,
-		Values:      q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
+		SiteWorkers: q.SiteWorkers, Off: q.Off, Calls: q.Calls,
+		Values: q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
 		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows, CallsRoutines: q.CallsRoutines, Scalars: q.Scalars,
 	}
 }

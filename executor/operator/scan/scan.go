@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/eval/compute"
 	"github.com/dejaq/fasti/executor/operator/filter"
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/segment"
@@ -107,6 +108,9 @@ func (s *Source) start(q *op.Context) error {
 	defer func() { *r = request{} }()
 	isPossible := r.evaluate(q, s.node, each)
 	s.leads, s.keyFilters, s.counts = r.Leads, keyfilter.Of(q.Go, s.node), q.Rows
+	if len(s.keyFilters) > 0 && !q.Off.Use(optimization.KeyFilters) {
+		s.keyFilters = nil
+	}
 	s.lastStretch.Store(math.MaxUint64)
 	if s.lo, s.hi = r.Lo, r.Hi; !r.hasExactTimes {
 		s.lo, s.hi = math.MaxInt64, math.MinInt64
@@ -429,6 +433,9 @@ func (s *Scan) Open(q *op.Context) error {
 func (s *Scan) openReader() (err error) {
 	q := s.q
 	s.isPostponed = false
+	if s.keep != nil && !q.Off.Use(optimization.LateDecoding) {
+		s.keep = nil
+	}
 	if err := s.source.resume(); err != nil {
 		return err
 	}
@@ -443,7 +450,9 @@ func (s *Scan) openReader() (err error) {
 	if s.firsts != nil && s.firsts.leads != nil {
 		s.firsts.leads.pending = s.source.leads
 	}
-	s.known = openZones(q, s.known[:0], s.zones)
+	if s.known = s.known[:0]; len(s.zones) > 0 && q.Off.Use(optimization.ZoneMaps) {
+		s.known = openZones(q, s.known, s.zones)
+	}
 	s.reader, err = s.source.rows.Open()
 	s.series = newSeriesCounter(q, s.source.node, s.reader)
 	if seeker, ok := s.reader.(endSeeker); ok && err == nil && s.wantsEnds() {

@@ -76,6 +76,7 @@ const (
 type ledger struct {
 	held, holders   [users]atomic.Int64
 	total, reserved atomic.Int64
+	isOff           [users]bool
 	shrinkable      sync.Map // has a *Share as each key
 	mu              sync.Mutex
 	release         func() // of the reserved blocks; nil once the cache is closed
@@ -102,8 +103,18 @@ func (c *Cache) Share(u User, lock sync.Locker, shrink func()) *Share {
 
 // Limit returns how many bytes a share may have while the cache has room.
 func (c *Cache) Limit(u User) int64 {
+	if c.isOff[u] {
+		return 0
+	}
 	b := Budgets()[u]
 	return min(c.bytes/b.Part, cmp.Or(b.MaxMiB<<20, c.bytes))
+}
+
+// TurnOff leaves no memory to the user with a name, which must be one that evicts. It must be called before the cache is used.
+func (c *Cache) TurnOff(name string) {
+	for u, b := range Budgets() {
+		c.isOff[u] = c.isOff[u] || b.Name == name
+	}
 }
 
 // Held returns the bytes of all shares of a user.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/policy"
@@ -269,6 +270,17 @@ func unlimited(name string) func(string) (string, error) {
 		}
 		return bounded(text)
 	}
+}
+
+const optimizationsOffName = "fasti.optimizations_off"
+
+// optimizations accepts a list of the optimizations of a session.
+func optimizations(text string) (string, error) {
+	if _, err := optimization.Parse(text, false); err != nil {
+		return "", Invalid(optimizationsOffName, text).WithDetail("%v.", err).
+			WithHint("The view fasti.optimizations lists the names. Only --caches-off turns off a cache.")
+	}
+	return text, nil
 }
 
 // identifiers accepts a list of names.

@@ -65,6 +65,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"fasti.reuse_plans", "on", false, false, boolean("fasti.reuse_plans"), "Reuses the plan of a query that comes again, perhaps with other literals."},
 		{"fasti.buckets", "off", false, false, boolean("fasti.buckets"), "Makes sorts, groupings and joins divide even a few rows among workers; for tests."},
 		{"fasti.forward", "on", false, false, enum("fasti.forward", "on", "off", "always"), "Runs short statements on the node that leads their rows."},
+		{optimizationsOffName, "", false, false, optimizations, "Lists the optimizations that statements do without; see fasti.optimizations."},
 		{"fasti.pushdown", "on", false, false, boolean("fasti.pushdown"), "Runs parts of a query on the nodes that hold its rows."},
 		{"fasti.shortcuts", "on", false, false, boolean("fasti.shortcuts"), "Lets statements take shortcuts for their snapshots, locks and writes; off is for tests."},
 		{"fasti.spill", "off", false, false, boolean("fasti.spill"), "Makes every operation that can use temporary files use them; for tests."},

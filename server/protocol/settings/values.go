@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/protocol/audit"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
@@ -42,14 +43,10 @@ type Values struct {
 	DiscardsLateRows, ErasesHistory bool
 	// CountHiddenRows shows the counts of plans under row security to a superuser who has set another role.
 	CountHiddenRows bool
-	// Pushdown lets parts of a plan run on the nodes that lead their shards.
-	Pushdown bool
-	// Forwards lets the manager run a statement. With ForwardsAlways, it need not have proved short first.
-	Forwards, ForwardsAlways bool
-	// ReusePlans lets statements with the same text, or with other literals, share the work of planning.
-	ReusePlans bool
-	// Shortcuts is off in tests that compare the shortcuts of statements with the ordinary way.
-	Shortcuts bool
+	// Off has the optimizations that the session does without.
+	Off optimization.Set
+	// ForwardsAlways lets the manager run a statement that has not proved short first.
+	ForwardsAlways bool
 	// ForcesBuckets is on in tests of the plans for large inputs.
 	ForcesBuckets bool
 
@@ -137,13 +134,10 @@ func (v *Variables) rebuild() {
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
 		DiscardsLateRows:         v.text("fasti.late_rows") == "discard",
 		ErasesHistory:            v.text("fasti.erase_history") == "on",
-		ReusePlans:               v.text("fasti.reuse_plans") == "on",
 		CountHiddenRows:          v.text("fasti.count_hidden_rows") == "on",
 		ForcesBuckets:            v.text("fasti.buckets") == "on",
-		Shortcuts:                v.text("fasti.shortcuts") == "on",
-		Forwards:                 v.text("fasti.forward") != "off",
 		ForwardsAlways:           v.text("fasti.forward") == "always",
-		Pushdown:                 v.text("fasti.pushdown") == "on",
+		Off:                      v.optimizationsOff(),
 		ExitsOnError:             v.text("exit_on_error") == "on",
 		RestrictsViews:           strings.Contains(strings.ToLower(v.text(restrictedKindsName)), "view"),
 		StatementTimeout:         v.duration("statement_timeout"),
@@ -182,6 +176,27 @@ func (v *Variables) rebuild() {
 		values.WorkMem = 1 // so that every operator spills
 	}
 	v.publish(values)
+}
+
+// optimizationsOff combines the list of names with the settings that each stand for some of them.
+func (v *Variables) optimizationsOff() (off optimization.Set) {
+	names := v.text(optimizationsOffName)
+	if v.text("fasti.shortcuts") == "off" {
+		names += "," + string(optimization.Statement)
+	}
+	if names != "" {
+		off = checked(optimization.Parse(names, false))
+	}
+	if v.text("fasti.reuse_plans") == "off" {
+		off.Add(optimization.PlanTemplates, optimization.SharedPlans)
+	}
+	if v.text("fasti.pushdown") == "off" {
+		off.Add(optimization.Pushdown, optimization.Forwarding)
+	}
+	if v.text("fasti.forward") == "off" {
+		off.Add(optimization.Forwarding)
+	}
+	return off
 }
 
 func (v *Variables) format() value.Settings {

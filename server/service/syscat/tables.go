@@ -101,6 +101,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.addTimescaleCatalog()
 	t.addOwn(define(catalog.Fasti, "slots", slotColumns), eachSlot("", (*Reader).addSlot))
 	t.addOwn(define(catalog.Fasti, "background_work", workColumns), source{rows: (*Reader).workRows, live: true})
+	t.addOwn(define(catalog.Fasti, "optimizations", optimizationColumns), source{rows: (*Reader).optimizationRows, live: true})
 	for _, d := range archiveViews() {
 		t.addOwn(define(d.namespace, d.name.name, d.columns), d.source())
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
@@ -66,7 +67,7 @@ func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) er
 // isPrimaryKey reports whether the keys of a set may be looked up as they are, as primary keys of the referenced table.
 func (f *Enforcer) isPrimaryKey(set *keySet, k *schema.ForeignKey, from, to *schema.Table) bool {
 	isSameType := func(ordinal int, t types.Type) bool { return to.Columns[ordinal].Type.ID == t.ID }
-	return f.session.Settings().Shortcuts && refersToPrimaryKey(k, from, to) && slices.EqualFunc(to.Key, set.types, isSameType)
+	return refersToPrimaryKey(k, from, to) && slices.EqualFunc(to.Key, set.types, isSameType) && f.session.Settings().Off.Use(optimization.KeyProbes)
 }
 
 // checkReferrers checks that nobody refers to keys that are gone. It looks at what all others have done.

@@ -3,6 +3,7 @@ package statement
 import (
 	"errors"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -32,7 +33,7 @@ type deferral struct {
 // Defer lets the running statement defer its confirmations. All its rows must go to the client's connection.
 func (cf *Confirmation) Defer() {
 	r := cf.runner
-	if cf.hasMetDeposed || cf.deferral.reliance != nil || !r.Vars.Values().Shortcuts {
+	if cf.hasMetDeposed || cf.deferral.reliance != nil || !r.Vars.Values().Off.Use(optimization.LateConfirmation) {
 		return
 	}
 	if reliance := r.Engine.DB.NewReliance(); reliance != nil {

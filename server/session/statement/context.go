@@ -38,7 +38,7 @@ func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRow
 	}
 	q := op.NewContext(ctx, op.Options{
 		BatchRows: cmp.Or(batchRows, limits.BatchRows), Workers: cmp.Or(r.workers, r.Engine.Workers), SiteWorkers: r.workers,
-		Memory: memory, MemoryLimit: limits.MaxQueryMemory,
+		Memory: memory, MemoryLimit: limits.MaxQueryMemory, Off: limits.Off,
 		WorkMem: limits.WorkMem, Spool: r.Engine.Spool.Space(limits.TempFileLimit), Values: values,
 		Now: r.Tx.now(), Clock: clock, Expiry: r.Tx.expiryTime(), Params: params, Notice: r.Notice,
 		Session: op.Session{

@@ -1,6 +1,10 @@
 package statement
 
-import "context"
+import (
+	"context"
+
+	"github.com/dejaq/fasti/internal/optimization"
+)
 
 // The answer to Parse and Describe must not come from an outdated catalog, and it takes a round trip to rule that
 // out. But the run that usually follows checks its plan against the catalog anyway. So those messages trust this
@@ -17,7 +21,7 @@ type Description struct {
 func (ds *Description) SyncCatalogForParse(ctx context.Context, mayRepeat bool) error {
 	r := ds.runner
 	// A transaction that keeps its snapshot takes no further timestamp, and so would check nothing.
-	if !mayRepeat || r.Tx.catalog != nil || r.Tx.txn != nil && r.Tx.txn.Snapshot.FixedTS() != 0 || !r.Vars.Values().Shortcuts {
+	if !mayRepeat || r.Tx.catalog != nil || r.Tx.txn != nil && r.Tx.txn.Snapshot.FixedTS() != 0 || !r.Vars.Values().Off.Use(optimization.QuickDescriptions) {
 		return r.Tx.SyncCatalog(ctx)
 	}
 	ds.revision = r.Tx.View().DefinitionsRev()

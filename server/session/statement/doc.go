@@ -33,7 +33,7 @@
 //
 // Where the snapshot comes from, when rows are locked, when keys are checked and where the plan runs is the
 // statement's mode. One function, chooseMode, derives it from facts about the transaction, the sink and the plan (mode.go).
-// Package shortcut says which tables allow which shortcuts, and SET fasti.shortcuts = off turns them all off.
+// Package shortcut says which tables allow which shortcuts, and package optimization has their switches.
 //
 // In a cluster, an autocommit statement may skip the snapshot of step 1, and may run on the leader of
 // its group. Retry then has it confirmed before the client hears of an error (provisional.go).

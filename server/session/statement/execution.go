@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -154,6 +155,10 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if p.Routines {
 		r.Tx.frame.plan, q.CallsRoutines = p, true
 		r.Tx.LockEagerly()
+		// The settings, which a stable function may read, can change between two fetches from a cursor.
+		if !p.ChangesSettings && how.Lifetime == WithinRun && q.Off.Allows(optimization.CallMemos) {
+			q.Calls = new(op.CallMemo)
+		}
 	}
 	// Functions, later statements and the body of a loop use the transaction between two rows. A worker
 	// that began a scan meanwhile, as for the right side of a join, would race with them and see their writes.

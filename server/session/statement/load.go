@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/shortcut"
 	"github.com/dejaq/fasti/executor/operator/ddl"
 	"github.com/dejaq/fasti/executor/operator/write"
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
@@ -31,7 +32,7 @@ type Load struct {
 func NewLoad(r *Runner, p *Plan) *Load {
 	// Functions could look for the rows in the old storage, and so would the foreign keys of an ancestor.
 	insert, ok := p.Plan.(*physical.Insert)
-	if !ok || !r.Vars.Values().Shortcuts || p.Routines || insert.Triggers != nil || insert.Routing != nil || !shortcut.DraftLoad.Allows(insert.Table) ||
+	if !ok || !r.Vars.Values().Off.Use(optimization.DraftLoads) || p.Routines || insert.Triggers != nil || insert.Routing != nil || !shortcut.DraftLoad.Allows(insert.Table) ||
 		slices.ContainsFunc(r.Tx.View().Lineage(insert.Table), shortcut.References.AnyIn) {
 		return nil
 	}

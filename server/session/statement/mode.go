@@ -1,6 +1,9 @@
 package statement
 
-import "github.com/dejaq/fasti/kv/txn"
+import (
+	"github.com/dejaq/fasti/internal/optimization"
+	"github.com/dejaq/fasti/kv/txn"
+)
 
 // mode says how a statement runs. The zero value takes no shortcut, and is right for every statement.
 type mode struct {
@@ -45,7 +48,7 @@ const (
 	retried
 	// hasRead means that the transaction has taken a snapshot before.
 	hasRead
-	// noShortcuts means that the setting fasti.shortcuts is off.
+	// noShortcuts means that the session has turned off late locks, on which the other shortcuts of autocommit build.
 	noShortcuts
 
 	// runsToEnd means that the sink reads all rows, and holds those of a write until the commit.
@@ -57,6 +60,7 @@ const (
 	lastBatch
 
 	// needsTimestamp means that the plan reads the past, or that it writes and calls user-defined functions.
+	// It is also set if the session has turned off recent snapshots.
 	needsTimestamp
 	// repeatable means that the cluster can run the plan provisionally, because a second run leaves no trace.
 	repeatable
@@ -109,7 +113,9 @@ func chooseMode(f facts) mode {
 
 // txFacts returns the facts that do not depend on a plan.
 func (r *Runner) txFacts() facts {
-	return alone.when(r.Tx.alone) | retried.when(r.Tx.again) | noShortcuts.when(!r.Vars.Values().Shortcuts) | r.Tx.frame.promised
+	off := r.Vars.Values().Off
+	return alone.when(r.Tx.alone) | retried.when(r.Tx.again) | r.Tx.frame.promised |
+		noShortcuts.when(r.Tx.alone && !off.Use(optimization.LateLocks)) | needsTimestamp.when(r.Tx.alone && !off.Use(optimization.RecentSnapshots))
 }
 
 // modeOf returns the mode of a plan in the running statement. known is what only the caller can tell.
@@ -117,10 +123,10 @@ func (r *Runner) modeOf(p *Plan, known facts) mode {
 	f := known | r.txFacts() | runsToEnd.when(r.Tx.frame.delivery.runsToEnd(p)) |
 		hasRead.when(r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
 	// The other facts take a walk through the plan, so they are gathered only where they can matter.
-	if !f.has(alone) {
-		f |= locksOneRow.when(r.keyLockOf(p) != nil)
+	if off := r.Vars.Values().Off; !f.has(alone) {
+		f |= locksOneRow.when(r.keyLockOf(p) != nil && off.Use(optimization.LocksAsRead))
 	} else if !f.has(hasRead) {
-		f |= repeatable.when(r.isRepeatable(p))
+		f |= repeatable.when(r.isRepeatable(p) && off.Use(optimization.ProvisionalStatements))
 	}
 	return chooseMode(f)
 }

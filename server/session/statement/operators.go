@@ -5,6 +5,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/eval/compute"
 	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/server/session/quota"
 	"github.com/dejaq/fasti/sql/expr"
@@ -87,7 +88,7 @@ func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.Tx.foreign.Watch, Triggers: r.Tx.triggers}
 	env.Tables, env.ForcesBuckets = r.Engine, r.Vars.Values().ForcesBuckets
 	// A single node does not even look for parts of a plan that could run elsewhere.
-	if e := r.Engine; r.Vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
+	if e := r.Engine; len(e.Cluster.View().Nodes()) > 1 && r.Vars.Values().Off.Use(optimization.Pushdown) {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}
 	}
 	return env

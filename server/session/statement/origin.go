@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/netip"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
@@ -45,7 +46,7 @@ func (fw *Forwarder) Plan(st *Statement, params []vector.Datum) (f Forwardable, 
 	r := fw.runner
 	values := r.Vars.Values()
 	switch {
-	case !r.Engine.DB.MayForward() || !values.Forwards || !values.Pushdown || !values.Shortcuts || values.IsRestore:
+	case !r.Engine.DB.MayForward() || values.IsRestore || !values.Off.Use(optimization.Forwarding):
 		return f, false
 		// A worker has neither the temporary tables of the session nor its seed.
 	case r.Temporary.made || r.random.IsRepeatable() || !st.IsWholeText && (st.End == 0 && !st.IsSQL || len(r.Backend.State().Query) > maxForwardedScript):

@@ -290,6 +290,7 @@ func (ps *Plans) Options(view *catalog.View, given []types.Type, values *value.S
 		User: r.Identity.UserName(), SessionUser: r.Vars.Values().SessionUser, Accounts: accounts{r},
 		Temporary:     r.Temporary.Options(),
 		ForcesBuckets: r.Vars.Values().ForcesBuckets,
+		Off:           r.Vars.Values().Off,
 		Check:         r.CheckCanceled,
 		Setting:       r.Identity.Setting,
 		HasShards:     r.Engine.hasShards,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/session/quota"
 	"github.com/dejaq/fasti/sql/routine"
@@ -36,7 +37,7 @@ type repeatedText struct {
 
 // RecallText returns a new statement for a text that NoteText has kept, or nil.
 func (ps *Plans) RecallText(text string) *Statement {
-	if t := ps.repeated.kept[text]; t != nil && ps.runner.Vars.Values().ReusePlans {
+	if t := ps.repeated.kept[text]; t != nil && ps.runner.Vars.Values().Off.Use(optimization.SharedPlans) {
 		return new(t.parsed)
 	}
 	return nil
@@ -44,7 +45,7 @@ func (ps *Plans) RecallText(text string) *Statement {
 
 // NoteText is told of an unnamed statement that has just been parsed, and has neither parameter types nor a plan yet.
 func (ps *Plans) NoteText(st *Statement) {
-	if !st.IsWholeText || !isQueryOrWrite(st.AST) || len(st.Text) > maxSharedText || !ps.runner.Vars.Values().ReusePlans {
+	if !st.IsWholeText || !isQueryOrWrite(st.AST) || len(st.Text) > maxSharedText || !ps.runner.Vars.Values().Off.Allows(optimization.SharedPlans) {
 		return
 	}
 	texts, hash := &ps.repeated, xxhash.Sum64String(st.Text)

@@ -165,7 +165,7 @@ func (who *Identity) Reset(scope settings.Scope, name string) error {
 // SettingText joins the values of SET; a list is stored as SHOW prints it.
 func (who *Identity) SettingText(st *ast.SetVar) (string, error) {
 	path := strings.EqualFold(st.Name, "search_path")
-	list := path || strings.EqualFold(st.Name, "datestyle")
+	list := path || strings.EqualFold(st.Name, "datestyle") || strings.EqualFold(st.Name, "fasti.optimizations_off")
 	if len(st.Values) > 1 && !list {
 		return "", sqlerr.New(sqlerr.InvalidParameterValue, "SET %s takes only one argument", st.Name)
 	}

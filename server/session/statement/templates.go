@@ -1,6 +1,7 @@
 package statement
 
 import (
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/reuse"
 	"github.com/dejaq/fasti/server/session/quota"
@@ -24,7 +25,7 @@ type planTemplates struct {
 // plan is planner.Plan for tree, which is that of st. bytes is plan.size, or 0 if that is not known yet.
 func (t *planTemplates) plan(r *Runner, st *Statement, tree ast.Stmt, key planKey, o planner.Options) (_ *planner.Prepared, bytes int64, _ error) {
 	// A statement that is planned again reads its literals by the settings of its first plan.
-	if !reuse.Accepts(st.AST) || st.End == 0 || st.LastPlan != nil || !key.settings.ReusePlans {
+	if !reuse.Accepts(st.AST) || st.End == 0 || st.LastPlan != nil || !key.settings.Off.Allows(optimization.PlanTemplates) {
 		p, err := planner.Plan(tree, o)
 		return p, 0, err
 	}
@@ -38,6 +39,7 @@ func (t *planTemplates) plan(r *Runner, st *Statement, tree ast.Stmt, key planKe
 	p, reused, err := t.cache.Plan(reuse.Query{Tree: st.AST, Text: st.Text, Start: st.Start, End: st.End}, o)
 	if reused != nil {
 		r.Recorder.CountReusedPlan()
+		optimization.PlanTemplates.Count()
 		if reused.Plan == 0 {
 			reused.Tree, reused.Plan = st.TreeSize(), (&Plan{Prepared: p, key: key}).size()
 		}

@@ -1,8 +1,11 @@
 package system
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/eval/kernel"
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -74,5 +77,19 @@ func callRoutine(q *op.Context, sig *function.Signature, site *RoutineSite, args
 	for i, a := range args {
 		values[i] = vector.At(a, row)
 	}
-	return caller.CallRoutine(q, site, values, emit)
+	isConstant := !slices.ContainsFunc(args, func(a *vector.Vector) bool { return a.Form != vector.Const })
+	if q.Calls == nil || emit != nil || sig.Volatility == function.Volatile || !isConstant {
+		return caller.CallRoutine(q, site, values, emit)
+	}
+	call := op.Call{Function: uint32(site.Function), Types: site.Args, Args: values}
+	if result, ok := q.Calls.Result(call); ok {
+		optimization.CallMemos.Count()
+		return result, nil
+	}
+	// The function gets a copy of the arguments, because it may assign to them.
+	result, err := caller.CallRoutine(q, site, slices.Clone(values), nil)
+	if err == nil {
+		q.Calls.Keep(call, result)
+	}
+	return result, err
 }
