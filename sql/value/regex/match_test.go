@@ -88,6 +88,7 @@ func TestRegexKeepsItsCases(t *testing.T) {
 	} {
 		re, err := Compile(c.pattern, Flags{IgnoreCase: true})
 		require.NoError(t, err)
+		re.Reset(nil)
 		matches, err := re.Match([]byte(c.text))
 		require.NoError(t, err)
 		require.Equal(t, c.matches, matches, "%q ~* %q", c.text, c.pattern)
