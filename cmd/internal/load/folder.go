@@ -92,6 +92,9 @@ func (p *partitionReader) Next() ([]record.Cell, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(cells)+len(p.values) > len(p.columns) && p.values != nil {
+		return nil, fmt.Errorf("%s: a table with other columns begins; move the file out of the folders that name columns", p.Position())
+	}
 	p.row = append(append(p.row[:0], cells...), p.values...)
 	return p.row, nil
 }

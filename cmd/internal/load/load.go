@@ -305,6 +305,14 @@ func (im *importer) scan(ctx context.Context, maxRows int64, onRead func(int)) e
 func (s *source) scan(r record.Reader, maxRows int64) error {
 	s.columns = nil
 	s.addColumns(r)
+	if s.declaresTypes {
+		maxRows = math.MaxInt64
+		defer func() {
+			for i, c := range r.Columns()[:len(s.columns)] {
+				s.columns[i].Type = c.Type
+			}
+		}()
+	}
 	var v value
 	for range maxRows {
 		cells, err := r.Next()

@@ -315,13 +315,22 @@ var partialTime = regexp.MustCompile(`(?i)^"(.{0,30}\b\d\d?:\d\d\b.{0,30}|(1[89]
 
 // chooseType returns the narrowest type that holds every cell without loss.
 func (p *planner) chooseType(name string, inputs []input) (string, error) {
-	if !slices.ContainsFunc(inputs, func(in input) bool { return in.Type == "" || in.Type != inputs[0].Type }) {
+	// A column of InfluxDB may mix doubles with integers that a float would round.
+	if !slices.ContainsFunc(inputs, func(in input) bool {
+		return in.Type == "" || in.Type != inputs[0].Type || in.source.declaresTypes && in.Type == "double precision" && in.seen.has(exceedsFloat)
+	}) {
 		return inputs[0].Type, nil
 	}
 	var seen traits
 	var typedCells, textCells int64
 	for _, in := range inputs {
-		if in.Type != "" && !in.seen.has(isNumber|isTime|isBool|isJSON) && in.seen != 0 {
+		if in.source.declaresTypes && in.Type == "text" {
+			return "text", nil
+		}
+		if in.source.declaresTypes && in.Type == "double precision" {
+			seen |= hasFraction
+		}
+		if in.Type != "" && !in.source.declaresTypes && !in.seen.has(isNumber|isTime|isBool|isJSON) && in.seen != 0 {
 			return "", fmt.Errorf("%s: column %q has the type %s, but not in all files; choose one with --type '%s=TYPE'", in.source.name, name, in.Type, name)
 		}
 		seen, typedCells, textCells = seen|in.seen, typedCells+in.typedCells, textCells+in.textCells

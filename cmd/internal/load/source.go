@@ -35,6 +35,8 @@ type source struct {
 	copy      *os.File
 	size      int64
 	isParquet bool
+	// declaresTypes means that the file is InfluxDB's CSV, whose later tables may widen the types of the first.
+	declaresTypes bool
 	// sheet is set if copy holds the sheet of a workbook as text.
 	sheet *workbook.Report
 	// omissions counts what the last pass has left out.
@@ -228,6 +230,7 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 	if csv, ok := r.(*textfile.CSVReader); ok {
 		s.mayGroupWithPoints = csv.MayGroupWithPoints()
 	}
+	_, s.declaresTypes = r.(*textfile.InfluxReader)
 	counter, skipsLines := r.(interface{ Omissions() record.Omissions })
 	r = withPartitions(r, s.name)
 	if s.derived != nil {

@@ -47,14 +47,13 @@ type CSVReader struct {
 	header                    []field
 	// mayRepeatHeader means that a row that equals the header cannot be data.
 	mayRepeatHeader bool
-	// isAnnotated means that the file is a result of InfluxDB.
-	isAnnotated bool
 	// unitRows counts the rows of units that are yet to be skipped.
 	unitRows int
 	// namedColumns is the width of the table without its empty margins.
 	namedColumns int
-	// group is the first filled cell of the last row, which a subtotal may name. Only --total-row skip needs it.
+	// group is the first filled cell of the last row, which a subtotal may name. Only --total-row skip needs it and groups.
 	group     []byte
+	groups    groupSums
 	sums      columnSums
 	omissions record.Omissions
 	// skipped has the first and the last line of each run of skipped lines, by their kind.
@@ -73,12 +72,14 @@ func newCSVReader(lines *lineReader, o Options) (record.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+	if match := firstAnnotation.FindSubmatch(sample); match != nil && o.HeaderLine != NoHeader {
+		return newInfluxReader(r, match)
+	}
 	var headerLine int64
 	if r.delimiter, headerLine, err = sniff(sample, lines, o); err != nil {
 		return nil, err
 	}
 	// Reading lines invalidates the sample, so everything is taken from it now.
-	r.isAnnotated = o.HeaderLine != NoHeader && annotation.Match(sample)
 	if o.UnitRows != nil {
 		r.unitRows = *o.UnitRows
 	} else if o.HeaderLine == 0 && loggerLine.Match(sample) {
@@ -123,12 +124,12 @@ func (r *CSVReader) readHeader(rows [][]field) error {
 	}
 	r.isPadded, r.trimmed = r.trimmed > 0, 0
 	if r.options.HeaderLine == 0 && r.resemblesRows(r.header, rows) {
-		return record.Undecided("the header seems to be missing, because this line has numbers or dates like those below it",
+		return record.Undecided("the header seems to be missing, because this line has values like those below it",
 			record.Reading{Flag: "--no-header", Value: "the row " + r.showRow(r.header)},
 			record.Reading{Flag: fmt.Sprint("--header-line ", r.line), Value: "no row"})
 	}
 	// In a table of nothing but text, a row may equal the header by chance.
-	r.mayRepeatHeader = r.isAnnotated || len(r.header) > 1 && r.contentOf(r.header...) == hasWords &&
+	r.mayRepeatHeader = len(r.header) > 1 && r.contentOf(r.header...) == hasWords &&
 		slices.ContainsFunc(rows, func(row []field) bool { return r.contentOf(row...)&hasNumbers != 0 })
 	r.examineQuotes(rows)
 	return nil
@@ -224,6 +225,7 @@ func (r *CSVReader) Next() ([]record.Cell, error) {
 		return nil, atLine(r.line, err)
 	}
 	if r.options.TotalRow == "skip" {
+		r.groups.add(x, !bytes.Equal(r.group, fields[x.first()].text))
 		r.group = append(r.group[:0], fields[x.first()].text...)
 	}
 	clear(r.cells[min(width, len(fields)):])

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"unicode"
 
@@ -19,6 +20,8 @@ const maxFootnotes = 1000
 
 var totalWords = bytes.Fields([]byte("total totale totales totals totaal subtotal sum summe zwischensumme gesamt gesamtsumme gesamtergebnis " +
 	"insgesamt razem итого всего 合計 合计 总计"))
+
+var isYear = regexp.MustCompile(`^(19|20)\d\d$`)
 
 // A row is a record below the header.
 type row struct {
@@ -48,6 +51,9 @@ func (r *CSVReader) nextData() (row, error) {
 			return x, err
 		}
 		kind, isSkipped := totalLines, false
+		if r.isMarkedAsData(x) {
+			return x, nil
+		}
 		if r.mayBeTotal(x) {
 			isSkipped, err = r.isSkippedTotal(&x)
 		} else if r.mayBeFootnote(x) {
@@ -130,6 +136,15 @@ func (r *CSVReader) mayBeBareTotal(x row) bool {
 		(r.quotesAll || r.sums.label >= len(r.mayBeExported) || !r.mayBeExported[r.sums.label])
 }
 
+// isMarkedAsData reports whether a row without a label has a needlessly quoted number where others have none.
+// That is how fasti export tells a result of ROLLUP from a total that a spreadsheet has added.
+func (r *CSVReader) isMarkedAsData(x row) bool {
+	i := x.first()
+	f := x.fields[i]
+	return i > 0 && i < len(r.columns) && !r.quotesAll && !r.options.IsSheet && r.isNeedlesslyQuoted(f) && looksLikeData(f.text) &&
+		!slices.ContainsFunc(x.fields[i:], func(f field) bool { return !f.isQuoted && !f.isEmpty() })
+}
+
 // separatesWords leaves a name such as requests_total whole.
 func separatesWords(c rune) bool {
 	return c == ':' || c == '-' || c == ',' || c == '(' || c == ')' || c == '*' || unicode.IsSpace(c)
@@ -144,33 +159,43 @@ func (r *CSVReader) isSkippedTotal(x *row) (bool, error) {
 		return false, atLine(x.line, record.Undecided("the row seems to be a total",
 			record.Reading{Flag: "--total-row skip", Value: "no row"}, record.Reading{Flag: "--total-row keep", Value: r.showRow(x.fields)}))
 	}
-	if r.isSubtotal(*x) {
+	hasSums := r.groups.close(*x)
+	if hasSums && r.hasGap(*x) && saysOnlyTotal(*x, r.group) {
 		return true, nil
 	}
 	isAtEnd, err := r.isAtEnd(x)
-	if err == nil && !isAtEnd {
-		err = atLine(x.line, fmt.Errorf("the row %s could be a total or data, and does not come last; use --total-row keep, "+
-			"and remove the real totals with --skip-last N or by hand", r.showRow(x.fields)))
+	doubt := "does not come last"
+	// A last row that is called nothing but a total may also have averages. One without a label was found by its sum.
+	if err != nil || isAtEnd && (hasSums || saysOnlyTotal(*x, nil) || !r.mayBeTotal(*x)) {
+		return isAtEnd, err
 	}
-	return isAtEnd, err
+	if !hasSums {
+		doubt = "its numbers are no sums of the rows above"
+	}
+	return false, atLine(x.line, fmt.Errorf("the row %s could be a total or data, and %s; use --total-row keep, "+
+		"and remove the real totals with --skip-last N or by hand", r.showRow(x.fields), doubt))
 }
 
-// isSubtotal reports whether a possible total has an empty cell, and a label that says nothing more than that it is the
-// total of the rows above. "Total Recall" is a film, even if its genre is missing.
-func (r *CSVReader) isSubtotal(x row) bool {
-	i := x.first()
-	hasGap := false
+// hasGap reports whether a row has an empty cell in a named column.
+func (r *CSVReader) hasGap(x row) bool {
 	for k, c := range r.columns {
-		hasGap = hasGap || c.Name != "" && (k >= len(x.fields) || x.fields[k].isEmpty())
+		if c.Name != "" && (k >= len(x.fields) || x.fields[k].isEmpty()) {
+			return true
+		}
 	}
-	for word := range bytes.FieldsFuncSeq(x.fields[i].text, separatesWords) {
-		isPlain := isTotalWord(word) || bytes.EqualFold(word, []byte("sub")) || bytes.EqualFold(word, []byte("grand"))
-		namesGroup := slices.ContainsFunc(bytes.FieldsFunc(r.group, separatesWords), func(w []byte) bool { return bytes.EqualFold(w, word) })
-		if !isPlain && !namesGroup {
+	return false
+}
+
+// saysOnlyTotal reports whether the label of a row says nothing more than that it is the total of a group.
+// "Total Recall" is a film, even if its genre is missing.
+func saysOnlyTotal(x row, group []byte) bool {
+	for word := range bytes.FieldsFuncSeq(x.fields[x.first()].text, separatesWords) {
+		isPlain := isTotalWord(word) || bytes.EqualFold(word, []byte("sub")) || bytes.EqualFold(word, []byte("grand")) || isYear.Match(word)
+		if !isPlain && !slices.ContainsFunc(bytes.FieldsFunc(group, separatesWords), func(w []byte) bool { return bytes.EqualFold(w, word) }) {
 			return false
 		}
 	}
-	return hasGap
+	return true
 }
 
 // withoutLast is the input of a lineReader without its last lines.

@@ -6,6 +6,8 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
+	"unicode"
 
 	"github.com/dejaq/fasti/cmd/internal/literal"
 )
@@ -13,12 +15,8 @@ import (
 // This file finds the header. The lines above it are the only ones that are skipped without a flag, apart
 // from its copies and from what a file declares to be no row.
 
-var (
-	// annotation starts the rows that InfluxDB writes above each header of a result.
-	annotation = regexp.MustCompile(`^#(group|datatype|default)(,|$)`)
-	// comment matches the start of a line that cannot be a row, as "#ff0000,red" could.
-	comment = regexp.MustCompile(`^#[#\s]`)
-)
+// comment matches the start of a line that cannot be a row, as "#ff0000,red" could.
+var comment = regexp.MustCompile(`^#[#\s]`)
 
 // loggerUnitRows is how many rows follow the names in a TOA5 file.
 const loggerUnitRows = 2
@@ -48,6 +46,10 @@ func findHeader(shapes []shape, width int) (start int, doubt int64) {
 			return start - 1, 0
 		}
 		return start, 0
+	}
+	// R writes no name above its row names. A first row whose numbers are missing then looks like a header below a title.
+	if gap := shapes[start].lastGap; gap > 0 && gap < span && last.filled == span-1 && last.fields == span-1 && !last.isComment && !last.beforeBlank {
+		return start, last.line
 	}
 	// Among nothing but text, the first row looks like a header, and would be lost as one.
 	if !isOneColumn && !slices.ContainsFunc(shapes[start:], func(sh shape) bool { return sh.hasData }) {
@@ -156,23 +158,13 @@ func withoutCurrency(text []byte) []byte {
 	return text
 }
 
-// resemblesRows reports whether the supposed header has a quoted time or number above a column of such values.
-// sniff has let it pass, because quotes usually mark a name.
+// resemblesRows reports whether a name of the supposed header has the form of most cells below it.
 func (r *CSVReader) resemblesRows(header []field, rows [][]field) bool {
-	kindOf := func(f field) content {
-		_, isTime := literal.ParseTime(bytes.TrimSpace(f.text))
-		switch {
-		case isTime:
-			return hasTimes
-		case f.isQuoted && looksLikeData(bytes.TrimSpace(f.text)):
-			return hasNumbers
-		}
-		return hasWords
-	}
+	rows = slices.DeleteFunc(slices.Clone(rows), r.equalsHeader)
 	for i, name := range header {
-		alike := 0
+		form, alike := formOf(name), 0
 		for _, row := range rows {
-			if kind := kindOf(name); kind != hasWords && i < len(row) && kindOf(row[i]) == kind {
+			if form != "" && i < len(row) && formOf(row[i]) == form {
 				alike++
 			}
 		}
@@ -183,27 +175,49 @@ func (r *CSVReader) resemblesRows(header []field, rows [][]field) bool {
 	return false
 }
 
+var (
+	digitRun = regexp.MustCompile(`\d+`)
+	// code matches a text of at least three words with digits, such as a UUID, a MAC address or a time of syslog.
+	code         = regexp.MustCompile(`^[[:alnum:]]+(?:[-:. ]+[[:alnum:]]+){2,}$`)
+	alphanumeric = regexp.MustCompile(`[[:alnum:]]`)
+)
+
+// formOf returns a text that is equal for values of one kind, such as 12:05:00 and 9:41:10, or "" if it cannot tell.
+// Quotes are a part of the form, because they often set text apart from names.
+func formOf(f field) string {
+	text := bytes.TrimSpace(f.text)
+	_, isTime := literal.ParseTime(text)
+	switch quotes := strconv.FormatBool(f.isQuoted); {
+	case isTime:
+		return "time"
+	case looksLikeData(text) && f.isQuoted: // sniff has judged the others
+		return "number"
+	case len(text) == 0 || f.isQuoted && nameNeedsQuotes(f.text): // fasti export quotes such a name like its text
+		return ""
+	case literal.IsBool(text):
+		return quotes + " boolean"
+	case code.Match(text) && len(digitRun.FindAll(text, 3)) == 3 && bytes.ContainsFunc(text, unicode.IsLetter):
+		return quotes + " code " + alphanumeric.ReplaceAllString(string(text), "x")
+	default:
+		return quotes + " text " + digitRun.ReplaceAllString(string(text), "0")
+	}
+}
+
 func (r *CSVReader) equalsHeader(fields []field) bool {
 	return slices.EqualFunc(fields, r.header, func(a, b field) bool { return a.isQuoted == b.isQuoted && bytes.Equal(a.text, b.text) })
 }
 
 // nextRow returns the next record that is neither blank nor part of a header.
 func (r *CSVReader) nextRow() (row, error) {
-	for needsHeader := false; ; {
+	for {
 		fields, err := r.next()
 		if err != nil {
 			return row{}, err
 		}
 		isHeader := r.mayRepeatHeader && r.equalsHeader(fields)
 		switch r.dropNeedlessQuotes(fields); {
-		case r.isAnnotated && annotation.Match(fields[0].text):
-			needsHeader = true
-			r.skip("annotation(s)", r.firstLine)
 		case isHeader:
-			needsHeader = false
 			r.skip("repeated header(s)", r.firstLine)
-		case needsHeader:
-			return row{}, atLine(r.firstLine, errors.New("a table with other columns begins; split the file here, and import the parts together"))
 		case isBlank(fields):
 			r.omissions.Add(emptyLines, 1)
 		// Somebody may have removed the units of a logger's file.

@@ -39,6 +39,8 @@ type shape struct {
 	hasStrayQuote bool
 	// used counts the fields up to the last that is filled.
 	used int
+	// lastGap is the index of the last field that is empty or has a word such as NA or Inf, or 0.
+	lastGap int
 	// hasOtherDelimiter means that an unquoted field that is no number has another usual delimiter. hidesData means
 	// that a number or a date is next to that, as in "07:30;13", which is "07:30;13,5" split at its decimal comma.
 	hasOtherDelimiter, hidesData bool
@@ -82,11 +84,7 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 	if o.HeaderLine == 0 && loggerLine.Match(sample) {
 		skip = 1
 	}
-	// The header of a result of InfluxDB follows its annotations.
-	for rest := sample; o.HeaderLine == 0 && annotation.Match(rest); skip++ {
-		_, rest, _ = bytes.Cut(rest, []byte{lines.end})
-	}
-	isDeclared := o.HeaderLine != 0 || loggerLine.Match(sample) || annotation.Match(sample)
+	isDeclared := o.HeaderLine != 0 || loggerLine.Match(sample)
 	delimiters := []byte(usualDelimiters)
 	if o.Delimiter != 0 {
 		delimiters = []byte{o.Delimiter}
@@ -143,6 +141,9 @@ func sampleShapes(s *splitter) []shape {
 			text := f.text
 			if !f.isQuoted {
 				text = bytes.TrimSpace(text)
+			}
+			if len(text) == 0 || !f.isQuoted && (literal.IsMissing(text) || literal.IsNonFinite(text)) {
+				sh.lastGap = i
 			}
 			if len(text) == 0 {
 				continue

@@ -132,6 +132,23 @@ func TestWriteThenRead(t *testing.T) {
 	})
 }
 
+// TestExportedRollup writes a last row without a label and with the sum of a column, which must come back as data.
+func TestExportedRollup(t *testing.T) {
+	for _, labels := range [][2]string{{"2024-01-01", "2024-01-02"}, {"2023", "2024"}} {
+		var file bytes.Buffer
+		w, err := NewCSVWriter(&file, []string{"day", "n"}, false)
+		require.NoError(t, err)
+		cell := func(text string) record.Cell { return record.Cell{Text: []byte(text), Kind: record.Untyped} }
+		for _, row := range [][]record.Cell{{cell(labels[0]), cell("1")}, {cell(labels[1]), cell("2")}, {{}, cell("3")}} {
+			require.NoError(t, w.Write(row))
+		}
+		require.NoError(t, w.Close())
+		got, err := readAll(&file, Options{})
+		require.NoError(t, err)
+		require.Equal(t, [][]string{{"day", "n"}, {labels[0], "1"}, {labels[1], "2"}, {null, "3"}}, got)
+	}
+}
+
 func TestFiles(t *testing.T) {
 	ascii := "a,b\n" + strings.Repeat("x,1\n", sampleBytes/2)
 	for name, c := range map[string]struct {
@@ -240,7 +257,22 @@ func TestRowsThatAreNoData(t *testing.T) {
 		"joined files":             {file: "a,b\nx,1\na,b\ny,2\n", want: "a|b x|1 y|2"},
 		"text like the header":     {file: "a,b\nx,y\na,b\n", want: "a|b x|y a|b"},
 		"InfluxDB":                 {file: result + ",v\n,2.5\n", want: "|v <NULL>|1 <NULL>|2.5"},
-		"InfluxDB, new columns":    {file: result + ",w\n,2.5\n", want: "line 8: a table with other columns"},
+		"InfluxDB, new columns":    {file: result + ",w\n,2.5\n", want: "|v|w <NULL>|1 <NULL>|<NULL>|2.5"},
+		"InfluxDB, default":        {file: "#datatype,string,long\n#default,_result,\n,result,v\n,,1\n", want: "|result|v <NULL>|_result|1"},
+		"InfluxDB, saved again":    {file: "Export\r\n\r\n\"#group\";\"false\"\r\n\r\n\"#datatype\";\"long\"\r\n\"\";\"v\"\r\n\"\";\"1\"\r\n", want: "|v <NULL>|1"},
+		"no annotation":            {file: "channel,n\n#group,1\n#default,2\n", want: "channel|n #group|1 #default|2"},
+		"InfluxDB, failure":        {file: result + ",error,reference\n,timeout,1\n", want: "line 9: the result is incomplete"},
+		"time of day first":        {file: "12:05:00,a\n9:06:30,b\n12:41:10,c\n", want: "line 1: the header seems to be missing"},
+		"address first":            {file: "10.0.0.1,up\n10.0.0.17,down\n", want: "line 1: the header seems to be missing"},
+		"MAC first":                {file: "0a:1b:2c:3d:4e:5f,up\nf0:11:c2:3d:e4:55,down\n", want: "line 1: the header seems to be missing"},
+		"device first":             {file: "dev1,true\ndev2,false\n", want: "line 1: the header seems to be missing"},
+		"numbered names":           {file: "col1,col2\na1,b1\na2,b2\n", want: "col1|col2 a1|b1 a2|b2"},
+		"R, NA first":              {file: "\"role\",\"n\"\n\"web\",\"front\",NA\n\"db\",\"back\",8\n\"x\",\"back\",4\n", want: "line 1: the line could be a title"},
+		"R, nothing first":         {file: "role,n\nweb,front,\ndb,back,8\nx,back,4\n", want: "line 1: the line could be a title"},
+		"North America":            {file: "Sales\nproduct,NA,EU\nx,1,2\ny,3,4\n", want: "product|NA|EU x|1|2 y|3|4"},
+		"product named total":      {file: "p,g,n\nCare,a,5\nCare Total,,7\nSoap,b,1\nTotal,,13\n", options: Options{TotalRow: "skip"}, want: "line 3: the row \"Care Total\", NULL, \"7\" could be a total or data, and its numbers are no sums"},
+		"such a product last":      {file: "p,n\nSoap,1\nCare,5\nCare Total,7\n", options: Options{TotalRow: "skip"}, want: "line 4: the row"},
+		"nested subtotals":         {file: "p,g,n\na,x,1\na,x,2\na Total,,3\nb,x,4\nb Total,,4\nSubtotal,,7\nc,y,1\nTotal,,8\n", options: Options{TotalRow: "skip"}, want: "p|g|n a|x|1 a|x|2 b|x|4 c|y|1"},
 		"spaces":                   {file: "a  b\n1  2\n3 -4\n", want: "use --delimiter spaces"},
 		"spaces by flag":           {file: " a  b\n\"x  y\"\t 2 \n", options: Options{Aligned: true}, want: "a|b x  y|2"},
 		"words":                    {file: "room\nHall 1\nHall 2\n", want: "room Hall 1 Hall 2"},

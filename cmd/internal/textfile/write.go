@@ -14,6 +14,9 @@ import (
 type CSVWriter struct {
 	out      *bufio.Writer
 	verbatim bool
+	// sums follows the rows as a reader will, once the header is written.
+	sums   *columnSums
+	fields []field
 }
 
 // NewCSVWriter writes the header. Unless verbatim is set, text that a spreadsheet would run as a
@@ -26,7 +29,9 @@ func NewCSVWriter(out io.Writer, names []string, verbatim bool) (*CSVWriter, err
 			header[i].Kind = record.String
 		}
 	}
-	return w, w.Write(header)
+	err := w.Write(header)
+	w.sums = new(columnSums)
+	return w, err
 }
 
 // nameNeedsQuotes reports whether a reader could misread a column name without quotes.
@@ -53,9 +58,14 @@ func (w *CSVWriter) Write(cells []record.Cell) error {
 	if !slices.ContainsFunc(cells, func(c record.Cell) bool { return c.Kind != record.Null }) {
 		line = append(line, nullMarker...)
 	}
+	isMarked := w.resemblesTotal(cells)
 	for i, c := range cells {
 		if i > 0 {
 			line = append(line, ',')
+		}
+		if c.Kind != record.String && isMarked && c.Kind != record.Null {
+			line = append(append(append(line, '"'), c.Text...), '"')
+			continue
 		}
 		if c.Kind != record.String {
 			line = append(line, c.Text...)
@@ -73,6 +83,23 @@ func (w *CSVWriter) Write(cells []record.Cell) error {
 	}
 	_, err := w.out.Write(append(line, '\n'))
 	return err
+}
+
+// resemblesTotal reports whether a reader would ask if a row is a total, as that of ROLLUP over a date is.
+// Quotes around its numbers answer that, and mean nothing to other programs.
+func (w *CSVWriter) resemblesTotal(cells []record.Cell) bool {
+	if w.sums == nil || w.sums.cells >= maxSummedCells {
+		return false
+	}
+	w.fields = w.fields[:0]
+	for _, c := range cells {
+		w.fields = append(w.fields, field{text: c.Text, isQuoted: c.Kind == record.String})
+	}
+	if w.sums.cells == 0 && slices.ContainsFunc(cells, func(c record.Cell) bool { return c.Kind != record.Null }) && w.fields[row{fields: w.fields}.first()].isQuoted {
+		w.sums = nil // quoted labels already show that the file is an export
+		return false
+	}
+	return w.sums.add(row{fields: w.fields})
 }
 
 // Close writes the buffered rows.
