@@ -3,10 +3,16 @@ package access
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
+	"io"
 	"io/fs"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -167,4 +173,52 @@ func TestConsoleOverTLS(t *testing.T) {
 	require.Equal(t, http.StatusUnauthorized, c.at("127.0.0.3").console("query", token, query).Status)
 	require.Equal(t, http.StatusOK, c.console("logout", token, "{}").Status)
 	require.Equal(t, http.StatusUnauthorized, c.console("query", token, query).Status)
+}
+
+// The console works through a reverse proxy that ends TLS, whether that passes the Host on or not. A login needs a
+// password there, and other web pages stay locked out.
+func TestConsoleThroughProxy(t *testing.T) {
+	c := start(t)
+	c.connect("").run("CREATE ROLE ann LOGIN PASSWORD 'pw'")
+	for _, keepsHost := range []bool{true, false} {
+		proxy := httptest.NewTLSServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "http", Host: c.server.HTTP})
+			if r.SetXForwarded(); keepsHost {
+				r.Out.Host = "fasti.example"
+			}
+		}})
+		t.Cleanup(proxy.Close)
+		// call sends what a browser would, from a page of the given site.
+		call := func(site, name, token, body string) (reply consoleReply, text string) {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, proxy.URL+"/console/api/"+name, strings.NewReader(body))
+			require.NoError(t, err)
+			r.Header = http.Header{
+				"Content-Type": {"application/json"}, "Authorization": {"Bearer " + token}, "Origin": {"https://fasti.example"}, "Sec-Fetch-Site": {site},
+			}
+			answer, err := proxy.Client().Do(r)
+			require.NoError(t, err)
+			defer answer.Body.Close()
+			content, err := io.ReadAll(answer.Body)
+			require.NoError(t, err)
+			require.NoError(t, json.Unmarshal(content, &reply))
+			reply.Status = answer.StatusCode
+			return reply, string(content)
+		}
+		const own, ann = "same-origin", `{"user": "ann", "password": "pw"}`
+		for _, login := range []string{`{"user": "fasti"}`, `{"user": "ann", "password": "other"}`} {
+			refused, _ := call(own, "login", "", login)
+			require.Equal(t, http.StatusUnauthorized, refused.Status, login)
+		}
+		foreign, _ := call("cross-site", "login", "", ann)
+		require.Equal(t, http.StatusForbidden, foreign.Status)
+
+		login, _ := call(own, "login", "", ann)
+		editor, _ := call(own, "open", login.Token, "{}")
+		query := `{"sql": "SELECT current_user", "session": "` + editor.Session + `"}`
+		_, rows := call(own, "query", login.Token, query)
+		require.Contains(t, rows, `[["ann"]]`)
+		call(own, "logout", login.Token, "{}")
+		ended, _ := call(own, "query", login.Token, query)
+		require.Equal(t, http.StatusUnauthorized, ended.Status)
+	}
 }

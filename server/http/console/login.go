@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -37,6 +38,10 @@ type login struct {
 	proof  pgwire.Proof
 	// running holds one element for each of the login's running queries.
 	running chan struct{}
+	// connecting holds one element while the login opens a connection. borrowed counts its connections that
+	// end with their query.
+	connecting chan struct{}
+	borrowed   atomic.Int32
 	// ctx ends with the login. That cancels its queries and closes its sessions.
 	ctx context.Context
 	end context.CancelFunc
@@ -96,7 +101,7 @@ func (h *Handler) login(c *call) error {
 	}
 	token := rand.Text()
 	l := &login{
-		key: sha256.Sum256([]byte(token)), role: role, client: credentials, proof: proof,
+		key: sha256.Sum256([]byte(token)), role: role, client: credentials, proof: proof, connecting: make(chan struct{}, 1),
 		running: make(chan struct{}, maxRunningPerLogin), sessions: map[string]*session{}, queries: map[string]context.CancelFunc{},
 	}
 	if err := l.checkHost(c.r); err != nil {

@@ -114,10 +114,17 @@ func (h *Handler) runStateless(ctx context.Context, c *call, db Database, l *log
 	if request.CatalogPath {
 		settings["search_path"] = "pg_catalog"
 	}
-	conn, err := connect(l.ctx, db, client, settings)
+	var conn *connection
+	err = l.takeTurn(ctx, func() (err error) {
+		if conn, err = connect(l.ctx, db, client, settings); err == nil {
+			l.borrowed.Add(1)
+		}
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
+	defer l.borrowed.Add(-1)
 	defer conn.close()
 	response, err := conn.run(ctx, request)
 	if err == nil && conn.status != statusIdle {
@@ -125,6 +132,35 @@ func (h *Handler) runStateless(ctx context.Context, c *call, db Database, l *log
 		response.warn(sqlerr.ActiveSQLTransaction, "the open transaction was rolled back, because the query has no session")
 	}
 	return response, err
+}
+
+// takeTurn calls open, which opens a connection. A page sends several queries at once, so at a connection limit
+// it waits for the end of one of those, and tries again.
+func (l *login) takeTurn(ctx context.Context, open func() error) error {
+	const pollEvery = 5 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
+	defer cancel()
+	select {
+	case l.connecting <- struct{}{}:
+		defer func() { <-l.connecting }()
+	case <-ctx.Done():
+		return refuse(http.StatusTooManyRequests, sqlerr.TooManyConnections, "too many console queries are running")
+	}
+	for {
+		// Nobody else connects meanwhile, so this number can only fall.
+		borrowed := l.borrowed.Load()
+		err := open()
+		if borrowed == 0 || err == nil || sqlerr.Code(err) != sqlerr.TooManyConnections {
+			return err
+		}
+		for l.borrowed.Load() == borrowed {
+			select {
+			case <-ctx.Done():
+				return err
+			case <-time.After(pollEvery):
+			}
+		}
+	}
 }
 
 func (h *Handler) runInSession(ctx context.Context, c *call, db Database, l *login, request *queryRequest) (*queryResponse, error) {

@@ -30,7 +30,9 @@ type queryResponse struct {
 	Notices []message `json:"notices"`
 	Error   *message  `json:"error,omitempty"`
 	// Truncated means that whole results or notices were left out.
-	Truncated   bool    `json:"truncated"`
+	Truncated bool `json:"truncated"`
+	// Completed counts the statements that have succeeded, including those whose results were left out.
+	Completed   int     `json:"completed"`
 	ElapsedMs   float64 `json:"elapsedMs"`
 	Transaction string  `json:"transaction"`
 
@@ -68,6 +70,8 @@ type message struct {
 	Message  string `json:"message"`
 	Detail   string `json:"detail,omitempty"`
 	Hint     string `json:"hint,omitempty"`
+	// Context says in which functions the message arose, innermost first.
+	Context string `json:"context,omitempty"`
 	// Position counts the characters of the request's SQL from 1.
 	Position int32 `json:"position,omitempty"`
 }
@@ -79,7 +83,7 @@ func newResponse(maxRows int) *queryResponse {
 func messageOf(m *pgproto3.ErrorResponse) message {
 	// A message can quote a value of any size.
 	cut := func(s string) string { return fmt.Sprintf("%.10000s", s) }
-	return message{m.Severity, m.Code, cut(m.Message), cut(m.Detail), cut(m.Hint), m.Position}
+	return message{m.Severity, m.Code, cut(m.Message), cut(m.Detail), cut(m.Hint), cut(m.Where), m.Position}
 }
 
 // add records a message of the server.
@@ -155,6 +159,7 @@ func (r *queryResponse) finishResult(tag string) {
 		finished = newResult()
 	}
 	finished.Tag = tag
+	r.Completed++
 	// A result whose rows have filled the response must still be sent, so its columns may exceed the limit.
 	if len(r.Results) == maxResults || r.bytes > maxResponseBytes {
 		r.Truncated = true
@@ -167,7 +172,7 @@ func (r *queryResponse) finishResult(tag string) {
 }
 
 func (r *queryResponse) addNotice(m message) {
-	if len(r.Notices) >= maxNotices || !r.reserve(len(m.Message)+len(m.Detail)+len(m.Hint)) {
+	if len(r.Notices) >= maxNotices || !r.reserve(len(m.Message)+len(m.Detail)+len(m.Hint)+len(m.Context)) {
 		r.Truncated = true
 		return
 	}

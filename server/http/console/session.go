@@ -62,7 +62,10 @@ func (h *Handler) open(c *call, l *login) error {
 		end()
 		return err
 	}
-	s.conn, err = connect(ctx, db, client, nil)
+	err = l.takeTurn(c.r.Context(), func() (err error) {
+		s.conn, err = connect(ctx, db, client, nil)
+		return err
+	})
 	h.releaseSession(l, s)
 	if err != nil {
 		return err

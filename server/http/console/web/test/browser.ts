@@ -81,6 +81,18 @@ export class Console {
     return this.page.getByRole("link", { name: link, exact: true }).first().click();
   }
 
+  /** Logs out, and in again as a role without a password. */
+  async become(role: string) {
+    await this.button("Log out").click();
+    await this.logIn(role);
+  }
+
+  async logIn(role: string) {
+    await this.page.getByLabel("Role").fill(role);
+    await this.button("Log in").click();
+    await this.page.getByRole("navigation").waitFor();
+  }
+
   /** Replaces the editor's text. */
   async write(sql: string) {
     await this.editor.press("ControlOrMeta+a");

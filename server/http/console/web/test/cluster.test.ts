@@ -44,6 +44,16 @@ test("shards have their leaders' colours, and failed nodes show", async (t) => {
   await c.visit("Cluster");
   await expectTexts(c.card("Memory").locator(".u-label"), ["UTC", "node 1", "node 2", "node 3"]);
   await expectTexts(c.stat("Status").or(c.stat("Nodes up")), ["Healthy", "3 of 3"]);
+
+  // While the nodes' figures do not arrive, the page must not call the cluster healthy.
+  await c.page.route("**/query", (route) =>
+    route.request().postData()?.includes("fasti.nodes") ? undefined : route.continue(),
+  );
+  await c.card("Nodes").getByText("figures below are old").waitFor({ timeout: 14_000 });
+  assert.equal(await c.stat("Status").count(), 0);
+  await c.page.unrouteAll({ behavior: "ignoreErrors" });
+  await c.page.reload();
+
   await nodes[2]?.kill();
   await expectTexts(c.stat("Status").or(c.stat("Nodes up")), ["Degraded", "2 of 3"]);
   await c

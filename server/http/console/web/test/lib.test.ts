@@ -9,7 +9,7 @@ import { isolatedPoints } from "../src/lib/gaps";
 import { readPlan } from "../src/lib/plan";
 import { buildSeries, maxSeries } from "../src/lib/series";
 import { formatTime, parseTime } from "../src/lib/time";
-import { parseReplicas } from "../src/pages/cluster/health";
+import { type Node, nodeHealth, parseReplicas } from "../src/pages/cluster/health";
 import { advanceHour, linesOf } from "../src/pages/cluster/samples";
 import { statementAtCursor, withoutExplain } from "../src/pages/query/statements";
 import { waitTree } from "../src/pages/sessions/waits";
@@ -234,4 +234,9 @@ test("the tree of waits has each session once, also in a deadlock or behind an u
     waitTree(sessions).map(({ pid, depth }) => ">".repeat(depth) + pid),
     ["3", ">1", ">2", "7", "5", ">6"],
   );
+});
+
+test("a node that does not answer is not healthy, even before its lease has run out", () => {
+  assert.equal(nodeHealth({ state: "active", health: null } as Node).tone, "bad");
+  assert.equal(nodeHealth({ state: "active", health: "ok" } as Node).tone, "good");
 });

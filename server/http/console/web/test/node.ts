@@ -49,6 +49,12 @@ export class FastiNode {
     throw new Error(`the node did not start: ${log}`);
   }
 
+  /** Kills the node, and starts another one at its HTTP address. */
+  async restart(...args: string[]): Promise<FastiNode> {
+    await this.kill();
+    return FastiNode.start(...args, "--http", new URL(this.url).host);
+  }
+
   async kill() {
     if (this.child.kill("SIGKILL")) await once(this.child, "exit");
   }

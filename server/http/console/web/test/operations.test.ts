@@ -133,7 +133,7 @@ test("a chain of waits leads to the session that blocks it, which can be ended",
 test("jobs, continuous aggregates and backups show what the role may see", async (t) => {
   const c = await openShop(t);
   await c.visit("Jobs");
-  await c.row("Scheduled jobs", /^broken .* failing 1 h /).waitFor();
+  await c.row("Scheduled jobs", /^broken .* <b>no luck<\/b> failing 1 h /).waitFor();
   await c
     .row("Failed runs", /^broken .* P0001 <b>no luck<\/b>/)
     .first()

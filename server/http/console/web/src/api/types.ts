@@ -24,6 +24,8 @@ export interface Message {
   message: string;
   detail?: string;
   hint?: string;
+  /** Says in which functions the message arose, innermost first. */
+  context?: string;
   /** Counts the characters of the SQL text from 1. */
   position?: number;
 }
@@ -48,6 +50,8 @@ export interface QueryResponse {
   error?: Message;
   /** Is true if results or notices were left out. */
   truncated?: boolean;
+  /** Counts the statements that have succeeded, including those whose results were left out. */
+  completed?: number;
   elapsedMs: number;
   transaction: TransactionState;
 }

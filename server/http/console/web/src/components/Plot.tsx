@@ -1,4 +1,4 @@
-import { useContext, useEffect, useRef } from "preact/hooks";
+import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { ThemeContext } from "../hooks/useTheme";
 import { resolveColor } from "../lib/colors";
@@ -62,7 +62,7 @@ export function Plot({ label, data, options, formatY = formatCompact, wholeNumbe
   const box = useRef<HTMLElement>(null);
   const legend = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
-  const zoomed = useRef(false);
+  const [zoomed, setZoomed] = useState(false);
   const theme = useContext(ThemeContext);
 
   // A new theme rebuilds the chart, because its colours are fixed. New data does not: see the next effect.
@@ -71,6 +71,10 @@ export function Plot({ label, data, options, formatY = formatCompact, wholeNumbe
     if (!element) return;
     const size = () => ({ width: element.clientWidth, height: element.clientHeight });
     const own = options();
+    const followReset = (event: string) => {
+      if (event === "dblclick") setZoomed(false);
+      return true;
+    };
     const chart = new uPlot(
       {
         ...own,
@@ -79,14 +83,18 @@ export function Plot({ label, data, options, formatY = formatCompact, wholeNumbe
         padding: [12, 24, 0, 0],
         tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "Etc/UTC"),
         legend: { ...own.legend, mount: (_, table) => legend.current?.append(table) },
-        hooks: { ...own.hooks, setSelect: [() => (zoomed.current = true)] },
+        hooks: {
+          ...own.hooks,
+          setSelect: [({ select }) => select.width > 0 && setZoomed(true)],
+        },
+        cursor: { ...own.cursor, sync: own.cursor?.sync && { ...own.cursor.sync, filters: { sub: followReset } } },
       },
       data,
       element,
     );
     plot.current = chart;
-    zoomed.current = false;
-    chart.over.addEventListener("dblclick", () => (zoomed.current = false));
+    setZoomed(false);
+    chart.over.addEventListener("dblclick", () => setZoomed(false));
     const resize = new ResizeObserver(() => element.clientWidth > 0 && chart.setSize(size()));
     resize.observe(element);
     return () => {
@@ -99,12 +107,20 @@ export function Plot({ label, data, options, formatY = formatCompact, wholeNumbe
     const chart = plot.current;
     if (!chart || chart.data === data) return;
     // A refresh keeps the range that the user has zoomed into.
-    chart.setData(data, !zoomed.current);
-    if (zoomed.current) chart.redraw();
+    chart.setData(data, !zoomed);
+    if (zoomed) chart.redraw();
   }, [data]);
+
+  // A double click resets the zoom too, and uPlot passes it on to the charts that share the cursor.
+  const resetZoom = () => plot.current?.over.dispatchEvent(new MouseEvent("dblclick"));
 
   return (
     <div class="plot">
+      {zoomed && (
+        <button type="button" class="reset-zoom" onClick={resetZoom}>
+          Reset zoom
+        </button>
+      )}
       <figure ref={box} aria-label={label} />
       <div ref={legend} class="plot-legend" />
     </div>

@@ -35,6 +35,12 @@ export function Alert({ message, tone = "bad", children }: AlertProps) {
         <strong>{message.message}</strong>
         {message.detail && <p>{message.detail}</p>}
         {message.hint && <p>{message.hint}</p>}
+        {tone === "bad" &&
+          message.context?.split("\n").map((line, i) => (
+            <p key={i} class="muted">
+              {line}
+            </p>
+          ))}
       </div>
       {message.code && message.code !== "00000" && <code title="SQLSTATE">{message.code}</code>}
       {children}

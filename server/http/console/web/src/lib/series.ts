@@ -1,7 +1,7 @@
 // Turns the rows of a result into the lines of a time-series chart.
 import type { Column, Result } from "../api/types";
 import { findGaps, guessWidths, type Point } from "./gaps";
-import { isNumericType, isTimeType } from "./sql";
+import { isIntegerType, isNumericType, isTimeType } from "./sql";
 import { parseTime } from "./time";
 
 export const maxSeries = 20;
@@ -41,6 +41,22 @@ export function defaultChartColumns(columns: Column[]): ChartColumns | null {
   const values = columnsWhere(columns, isNumericType);
   const labels = columnsWhere(columns, (type) => !isTimeType(type) && !isNumericType(type));
   return time === undefined || values.length === 0 ? null : { time, values, labels };
+}
+
+/** Turns the integers that tell the rows of one time apart, such as a device's number, from values into labels. */
+export function withIntegerLabels({ columns, rows }: Result, initial: ChartColumns): ChartColumns {
+  const distinct = (key: number[]) => new Set(rows.map((row) => JSON.stringify(key.map((i) => row[i])))).size;
+  let chosen = initial;
+  for (const column of columnsWhere(columns, isIntegerType)) {
+    const key = [chosen.time, ...chosen.labels];
+    const separates = distinct([...key, column]) > distinct(key) || /(^|_)id$/i.test(columns[column]?.name ?? "");
+    // A column with a new value in every row is a measurement, or at least no use as a label.
+    if (chosen.values.length > 1 && separates && distinct([column]) < rows.length) {
+      const labels = [...chosen.labels, column].sort((a, b) => a - b);
+      chosen = { ...chosen, values: chosen.values.filter((other) => other !== column), labels };
+    }
+  }
+  return chosen;
 }
 
 export function buildSeries(rows: Result["rows"], columns: ChartColumns, isoTimes?: Result["times"]): ChartData {

@@ -21,8 +21,12 @@ export function previewSql(table: TableName): string {
   return `SELECT * FROM ${quoteTable(table)} LIMIT 100;`;
 }
 
+export function isIntegerType(type: string): boolean {
+  return ["int2", "int4", "int8"].includes(type);
+}
+
 export function isNumericType(type: string): boolean {
-  return ["int2", "int4", "int8", "float4", "float8", "numeric"].includes(type);
+  return isIntegerType(type) || ["float4", "float8", "numeric"].includes(type);
 }
 
 export function isTimeType(type: string): boolean {

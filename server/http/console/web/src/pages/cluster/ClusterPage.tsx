@@ -32,6 +32,7 @@ interface Move {
 }
 
 const refresh = { refreshMs: 3000 };
+const watch = { refreshMs: 2000, urgent: true };
 const urgency = ({ tone }: Health) => ["bad", "warn", "good", "plain"].indexOf(tone);
 
 function healthField<Row>(judge: (row: Row) => Health): Field<Row> {
@@ -135,8 +136,8 @@ const moveFields: Field<Move>[] = [
 ];
 
 export function ClusterPage({ ownNode }: { ownNode: number }) {
-  const nodes = useRows<Node>("SELECT * FROM fasti.nodes ORDER BY node_id", refresh);
-  const groups = useRows<Group>("SELECT * FROM fasti.groups ORDER BY group_id", refresh);
+  const nodes = useRows<Node>("SELECT * FROM fasti.nodes ORDER BY node_id", watch);
+  const groups = useRows<Group>("SELECT * FROM fasti.groups ORDER BY group_id", watch);
   const jobs = useRows<Job>("SELECT * FROM fasti.jobs ORDER BY node_id", refresh);
   const moves = useRows<Move>("SELECT * FROM fasti.moves ORDER BY move_id DESC", refresh);
   return (
@@ -183,7 +184,7 @@ export function ClusterPage({ ownNode }: { ownNode: number }) {
 
 function Summary({ nodes, groups }: { nodes: Node[]; groups: Group[] }) {
   const members = nodes.filter((node) => node.state !== "dead");
-  const up = members.filter((node) => node.state !== "down").length;
+  const up = members.filter((node) => node.state !== "down" && node.health !== null).length;
   const leaderless = groups.filter((group) => group.leader === null).length;
   const short = groups.filter((group) => group.under_replicated === "t").length;
   let status: Health = { label: "Healthy", tone: "good" };

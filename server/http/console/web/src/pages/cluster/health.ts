@@ -37,6 +37,8 @@ export interface Health {
 export function nodeHealth(node: Node): Health {
   if (node.state === "down") return { label: "down", tone: "bad" };
   if (node.state === "dead") return { label: "removed", tone: "plain" };
+  // The cluster calls a node down only when its lease has run out.
+  if (node.health === null) return { label: "no answer", tone: "bad" };
   if (node.disk_full === "t") return { label: "disk full", tone: "bad" };
   if (node.health?.startsWith("the disk")) return { label: "sick disk", tone: "bad" };
   if (node.health?.startsWith("repairing")) return { label: "repairing", tone: "bad" };

@@ -17,12 +17,16 @@ interface Job extends JobStatus, TableName {
   ms: string | null;
   total_runs: string;
   total_failures: string;
+  /** The error of the last run. Only the job's owner sees it. */
+  error: string | null;
 }
 
 const jobsSql = `
 SELECT job_id, application_name AS title, coalesce(j.hypertable_schema, proc_schema) AS schema,
        coalesce(j.hypertable_name, proc_name) AS name, config, schedule_interval, job_status, last_run_status,
-       last_run_started_at, s.next_start, date_part('epoch', last_run_duration) * 1000 AS ms, total_runs, total_failures
+       last_run_started_at, s.next_start, date_part('epoch', last_run_duration) * 1000 AS ms, total_runs, total_failures,
+       CASE WHEN last_run_status = 'Failed' THEN (SELECT err_message FROM timescaledb_information.job_errors e
+                                                  WHERE e.job_id = j.job_id ORDER BY start_time DESC LIMIT 1) END AS error
 FROM timescaledb_information.jobs j JOIN timescaledb_information.job_stats s USING (job_id)
 ORDER BY last_run_status IS DISTINCT FROM 'Failed', job_id`;
 
@@ -34,6 +38,7 @@ const jobFields: Field<Job>[] = [
     cell: (job) => (
       <div title={job.config ?? undefined}>
         {tableLabel(job)} <div class="muted">{job.title}</div>
+        {job.error && <div class="bad">{job.error}</div>}
       </div>
     ),
   },

@@ -1,9 +1,11 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { QueryResponse } from "../../api/types";
+import type { QueryResponse, Result } from "../../api/types";
+import { Alert } from "../../components/states";
 import { mayHoldPassword } from "../../lib/sql";
 import { tabStore } from "../../lib/storage";
 import { useCatalog } from "./catalog";
 import { onEditorRequest } from "./editorRequests";
+import { placeOfError, placeOfPosition } from "./errorPlace";
 import { useHistory } from "./history";
 import { Output, type View } from "./Output";
 import { Sidebar } from "./Sidebar";
@@ -15,7 +17,18 @@ import { useSession } from "./useSession";
 import { Running, Welcome } from "./Welcome";
 
 const isNarrow = () => matchMedia("(max-width: 760px)").matches;
-const changesCatalog = (tag: string) => /^(CREATE|ALTER|DROP|COMMIT)/.test(tag);
+// CREATE TABLE AS and SELECT INTO have the tag of a query, but no columns.
+const mayChangeCatalog = ({ tag, columns }: Result) =>
+  columns.length === 0 && !/^(INSERT|UPDATE|DELETE|MERGE|BEGIN|SAVEPOINT|SET)/.test(tag);
+
+/** Lets a key that is held down run a statement only once, in the editor and on a button. */
+function ignoreRepeatedRun(event: KeyboardEvent) {
+  const isShortcut = (event.ctrlKey || event.metaKey) && /^(Enter|e)$/i.test(event.key);
+  if (event.repeat && (isShortcut || (event.key === "Enter" && event.target instanceof HTMLButtonElement))) {
+    event.preventDefault();
+    event.stopPropagation();
+  }
+}
 
 interface Props {
   user: string;
@@ -46,20 +59,24 @@ export function QueryPage({ user, hidden, onUnfinished }: Props) {
     busy.current = false;
     setRunning(false);
     setOutput((old) => ({ serial: (old?.serial ?? 0) + 1, response }));
-    if (response.results.some((result) => changesCatalog(result.tag))) catalog.reload();
+    if (response.truncated || response.results.some(mayChangeCatalog)) catalog.reload();
     return response;
   }
 
   async function run(source: Source) {
-    const { error, elapsedMs } = await show(() => session.run(source.sql, maxRows));
-    editor.current?.markError(source, error?.position);
+    const { error, elapsedMs, completed } = await show(() => session.run(source.sql, maxRows));
+    editor.current?.markError(
+      source,
+      error && completed !== undefined ? placeOfError(source.sql, error, completed) : null,
+    );
     history.add({ sql: source.sql.trim(), at: Date.now(), elapsedMs, failed: error !== undefined });
   }
 
   async function explain(source: Source, analyze: boolean) {
     const sql = `EXPLAIN (${analyze ? "ANALYZE, " : ""}FORMAT JSON) ${withoutExplain(source.sql)}`;
     const { error } = await show(() => (analyze ? session.runAndRollBack(sql) : session.run(sql)));
-    editor.current?.markError(source, error?.position && error.position - (sql.length - source.sql.length));
+    const added = sql.length - source.sql.length;
+    editor.current?.markError(source, error?.position ? placeOfPosition(source.sql, error.position - added) : null);
   }
 
   function perform(action: Action) {
@@ -113,7 +130,7 @@ export function QueryPage({ user, hidden, onUnfinished }: Props) {
   }, [running, hidden, session.cancel]);
 
   return (
-    <div class="query-page" hidden={hidden}>
+    <div class="query-page" hidden={hidden} onKeyDownCapture={ignoreRepeatedRun}>
       {sidebarOpen && <Sidebar catalog={catalog} history={history} onInsert={(text) => editor.current?.insert(text)} />}
       <div class="workspace">
         <Toolbar
@@ -130,6 +147,11 @@ export function QueryPage({ user, hidden, onUnfinished }: Props) {
         <Splitter height={editorHeight} onChange={setEditorHeight} />
         <section class="output" aria-label="Output" aria-busy={running}>
           {output && <Output key={output.serial} response={output.response} view={view} onView={setView} />}
+          {!output && session.lostWork && (
+            <div class="messages">
+              <Alert message={session.lostWork} tone="warn" />
+            </div>
+          )}
           {!output && <Welcome relations={catalog.rows} onChart={() => setView("Chart")} />}
           {running && <Running />}
         </section>

@@ -13,8 +13,9 @@ import {
   defaultChartColumns,
   maxSeries,
   type Series,
+  withIntegerLabels,
 } from "../../lib/series";
-import { isNumericType, isTimeType } from "../../lib/sql";
+import { isIntegerType, isNumericType, isTimeType } from "../../lib/sql";
 import { formatTime } from "../../lib/time";
 
 const legendNumber = new Intl.NumberFormat("en", { maximumSignificantDigits: 10 });
@@ -38,7 +39,7 @@ function splitIntoPanels(series: Series[], columns: ChartColumns): Series[][] {
 }
 
 function Chart({ result, initial }: { result: Result; initial: ChartColumns }) {
-  const [chosen, setChosen] = useState(initial);
+  const [chosen, setChosen] = useState(() => withIntegerLabels(result, initial));
   const data = useMemo(() => buildSeries(result.rows, chosen, result.times), [result, chosen]);
   const panels = useMemo(() => splitIntoPanels(data.series, chosen), [data, chosen]);
   const timeColumns = columnsWhere(result.columns, isTimeType);
@@ -64,7 +65,7 @@ function Chart({ result, initial }: { result: Result; initial: ChartColumns }) {
     );
   const valueColumns = columnsWhere(result.columns, isNumericType);
   // An integer can be a label, such as a sensor's ID, if another column is left to draw.
-  const isIntegerLabel = (type: string) => /^int\d/.test(type) && valueColumns.length > 1;
+  const isIntegerLabel = (type: string) => isIntegerType(type) && valueColumns.length > 1;
   const labelColumns = columnsWhere(
     result.columns,
     (type) => isIntegerLabel(type) || !(isTimeType(type) || isNumericType(type)),

@@ -135,18 +135,10 @@ export class SqlEditor {
     return span && sql.trim() ? { sql, from: span.from } : null;
   }
 
-  /** Underlines the word at a position that the server reported, if the source is still in its place. */
-  markError(source: Source, position: number | undefined) {
-    const { state } = this.view;
-    let span: Span | null = null;
-    if (position && position > 0 && state.sliceDoc(source.from, source.from + source.sql.length) === source.sql) {
-      // The server counts characters, and JavaScript counts UTF-16 units.
-      const offset = Array.from(source.sql)
-        .slice(0, position - 1)
-        .join("").length;
-      const from = source.from + Math.min(offset, source.sql.length - 1);
-      span = { from, to: Math.max(from + 1, state.wordAt(from)?.to ?? 0) };
-    }
+  /** Underlines a part of a source, if that is still in its place. */
+  markError(source: Source, place: Span | null) {
+    const isUnchanged = this.view.state.sliceDoc(source.from, source.from + source.sql.length) === source.sql;
+    const span = place && isUnchanged ? { from: source.from + place.from, to: source.from + place.to } : null;
     const reveal = span ? [EditorView.scrollIntoView(span.from)] : [];
     this.view.dispatch({ effects: [setErrorSpan.of(span), ...reveal] });
   }

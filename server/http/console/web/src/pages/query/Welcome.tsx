@@ -24,7 +24,10 @@ FROM pg_catalog.generate_series(0, 180) AS i, pg_catalog.generate_series(1, 3) A
 
 const tableSizes: Example = {
   title: "List tables by size",
-  sql: "SELECT table_name, rows, pg_catalog.pg_size_pretty(bytes) AS size FROM fasti.tables ORDER BY bytes DESC;",
+  sql: `SELECT table_name, rows, pg_catalog.pg_size_pretty(bytes) AS size FROM fasti.tables
+WHERE pg_catalog.has_schema_privilege(table_schema, 'USAGE')
+  AND pg_catalog.has_any_column_privilege(table_id::pg_catalog.oid, 'SELECT')
+ORDER BY bytes DESC;`,
 };
 
 function examplesFor(relations: Relation[]): Example[] {

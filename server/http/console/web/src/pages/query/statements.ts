@@ -37,13 +37,13 @@ function blockCommentEnd(text: string, offset: number): number {
 
 /** Follows the tokens of a statement, and knows where a semicolon belongs to the body of a routine or a rule. */
 class Nesting {
-  private first = "";
+  readonly head: string[] = [];
   private previous = "";
   private parentheses = 0;
   private atomic = false;
 
   add(word: string) {
-    this.first ||= word;
+    if (this.head.length < 3) this.head.push(word);
     if (word === "(") this.parentheses++;
     else if (word === ")") this.parentheses--;
     else if (word === "atomic" && this.previous === "begin") this.atomic = true;
@@ -53,14 +53,19 @@ class Nesting {
   }
 
   get inBody(): boolean {
-    return this.first === "create" && (this.atomic || this.parentheses > 0);
+    return this.head[0] === "create" && (this.atomic || this.parentheses > 0);
   }
 }
 
+export interface Statement extends Span {
+  /** The first three tokens in lower case, with spaces between them. */
+  head: string;
+}
+
 /** Returns each statement from its first token to its semicolon, or to its last token if it has none. */
-function splitStatements(text: string): Span[] {
-  const statements: Span[] = [];
-  let current: Span | undefined;
+export function splitStatements(text: string): Statement[] {
+  const statements: Statement[] = [];
+  let current: Statement | undefined;
   let nesting = new Nesting();
   token.lastIndex = 0;
   for (let found = token.exec(text); found; found = token.exec(text)) {
@@ -68,12 +73,13 @@ function splitStatements(text: string): Span[] {
       token.lastIndex = blockCommentEnd(text, token.lastIndex);
     } else if (!found[0].startsWith("--") && (current || found[0] !== ";")) {
       if (!current) {
-        current = { from: found.index, to: found.index };
+        current = { from: found.index, to: found.index, head: "" };
         statements.push(current);
         nesting = new Nesting();
       }
       current.to = token.lastIndex;
       nesting.add(found[0].toLowerCase());
+      current.head = nesting.head.join(" ");
       if (found[0] === ";" && !nesting.inBody) current = undefined;
     }
   }

@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ApiError, cancelQuery, closeSession, openSession, query, toMessage } from "../../api/client";
 import type { Message, QueryResponse, TransactionState } from "../../api/types";
+import { tabStore } from "../../lib/storage";
 import { withoutRolledBack } from "./rollback";
 
 const sessionBusy = 409;
@@ -17,6 +18,13 @@ const transactionLost: Message = {
   message: "The editor's session has ended. Whatever it had not committed was rolled back.",
   detail: "This statement did not run.",
 };
+
+const earlierWorkLost: Message = {
+  message: "The editor's earlier session has ended in a transaction. Whatever it had not committed was rolled back.",
+};
+
+// This outlives the session, which a new login or a reload replaces.
+const inTransactionKey = "inTransaction";
 
 const outcomeUnknown: Message = {
   message: "The connection to the node was lost.",
@@ -45,8 +53,10 @@ async function askState(session: string): Promise<TransactionState> {
 export function useSession() {
   const [transaction, setTransaction] = useState<TransactionState>("idle");
   const state = useRef({ id: "", queryId: "", transaction }).current;
+  const [lostWork] = useState(() => (tabStore.get(inTransactionKey) ? earlierWorkLost : undefined));
 
   useEffect(() => {
+    tabStore.set(inTransactionKey, null);
     const close = () => state.id && closeSession(state.id);
     const warn = (event: Event) => (state.transaction !== "idle" || state.queryId !== "") && event.preventDefault();
     addEventListener("pagehide", close);
@@ -61,7 +71,7 @@ export function useSession() {
     state.id ||= await openSession();
     state.queryId = crypto.getRandomValues(new Uint32Array(2)).join("-");
     try {
-      return withoutRolledBack(await query({ sql, maxRows, session: state.id, id: state.queryId }));
+      return withoutRolledBack(sql, await query({ sql, maxRows, session: state.id, id: state.queryId }));
     } catch (error) {
       if (!isAnswerLost(error)) throw error;
       state.transaction = await askState(state.id);
@@ -99,6 +109,7 @@ export function useSession() {
     );
     state.transaction = response.transaction;
     setTransaction(response.transaction);
+    tabStore.set(inTransactionKey, response.transaction === "idle" ? null : "true");
     return response;
   }
 
@@ -120,5 +131,5 @@ export function useSession() {
     cancelQuery(state.queryId).catch(() => {});
   }
 
-  return { transaction, run, runAndRollBack, cancel };
+  return { transaction, lostWork, run, runAndRollBack, cancel };
 }

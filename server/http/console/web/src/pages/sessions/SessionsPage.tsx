@@ -136,13 +136,15 @@ function SessionLists({ sessions, fields }: { sessions: Session[]; fields: Field
     matchesSearch([s.pid, s.role, s.database, s.application, s.client, s.state, s.query].join(" "), search),
   );
   const count = (test: (session: Session) => boolean) => formatCount(sessions.filter(test).length);
+  // The state of a hidden session is unknown, so a count would be too low.
+  const countStates = sessions.some((s) => s.state === null) ? () => "–" : count;
   return (
     <>
       <Stats
         items={[
           ["Sessions", formatCount(sessions.length)],
-          ["Active", count((s) => s.state === "active")],
-          ["Idle in a transaction", count(isIdleInTransaction)],
+          ["Active", countStates((s) => s.state === "active")],
+          ["Idle in a transaction", countStates(isIdleInTransaction)],
           ["Waiting for a lock", count(isWaiting), tree.length > 0 ? "bad" : undefined],
         ]}
       />

@@ -57,7 +57,7 @@ export function TablePage({ table }: { table: TableName }) {
         <h1>
           <a href="#/tables">Tables</a> <Icon name="chevron" /> {tableLabel(table)}
         </h1>
-        {details.rows?.length === 1 && (
+        {details.rows?.[0]?.may_read === "t" && (
           <button type="button" onClick={() => openInEditor(previewSql(table), { run: true })}>
             <Icon name="run" /> Show rows
           </button>
@@ -129,7 +129,9 @@ function StoredRows({ table }: { table: TableRow }) {
           table.slice ? ["Slice", formatInterval(table.slice)] : ["Partitions", table.partitions],
         ]}
       />
-      {table.due_column !== null && <DueHistogram table={table} column={table.due_column} unit={table.due_unit} />}
+      {table.due_column !== null && table.may_read === "t" && (
+        <DueHistogram table={table} column={table.due_column} unit={table.due_unit} />
+      )}
       {table.due_by !== null && <QueueParts table={table} column={table.due_by} />}
       <Shards table={table} />
     </>

@@ -4,6 +4,7 @@ import type { TableName } from "../../lib/sql";
 export interface TableRow extends TableName {
   oid: string;
   relkind: string;
+  may_read: string;
   /** The OID of the table that this one is a partition of. */
   parent: string | null;
   bounds: string | null;
@@ -28,13 +29,15 @@ export interface TableRow extends TableName {
 export const tablesSql = `
 SELECT table_schema AS schema, table_name AS name, rows, bytes, shards, time_column, slice, partitions, partition_by,
        order_by, primary_key, retention, due_column, due_by, due_unit, ttl_column, raw_bytes, max_size,
-       table_id::oid AS oid, relkind, inhparent AS parent, pg_get_expr(relpartbound, c.oid) AS bounds
+       table_id::oid AS oid, relkind, inhparent AS parent, pg_get_expr(relpartbound, c.oid) AS bounds,
+       has_any_column_privilege(c.oid, 'SELECT') AS may_read
 FROM fasti.tables LEFT JOIN pg_class c ON c.oid = table_id::oid LEFT JOIN pg_inherits ON inhrelid = c.oid`;
 
-/** Keeps the tables that the role may read, with the partitions that count towards their totals. */
+/** Keeps the tables that the role may read or monitor, with the partitions that count towards their totals. */
 export const readableTablesSql = `${tablesSql}
 WHERE has_schema_privilege(relnamespace, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT')
-   OR relispartition AND has_any_column_privilege(pg_partition_root(c.oid)::oid, 'SELECT')`;
+   OR relispartition AND has_any_column_privilege(pg_partition_root(c.oid)::oid, 'SELECT')
+   OR pg_has_role('pg_read_all_stats', 'USAGE') AND c.oid IS NOT NULL`;
 
 /** Gives each partitioned table the rows, bytes and shards of its partitions at all levels. */
 export function addUpPartitions(tables: TableRow[]): TableRow[] {
