@@ -39,9 +39,9 @@ type login struct {
 	// running holds one element for each of the login's running queries.
 	running chan struct{}
 	// connecting holds one element while the login opens a connection. borrowed counts its connections that
-	// end with their query.
-	connecting chan struct{}
-	borrowed   atomic.Int32
+	// end with their query, and returned signals each such end.
+	connecting, returned chan struct{}
+	borrowed             atomic.Int32
 	// ctx ends with the login. That cancels its queries and closes its sessions.
 	ctx context.Context
 	end context.CancelFunc
@@ -101,7 +101,7 @@ func (h *Handler) login(c *call) error {
 	}
 	token := rand.Text()
 	l := &login{
-		key: sha256.Sum256([]byte(token)), role: role, client: credentials, proof: proof, connecting: make(chan struct{}, 1),
+		key: sha256.Sum256([]byte(token)), role: role, client: credentials, proof: proof, connecting: make(chan struct{}, 1), returned: make(chan struct{}, 1),
 		running: make(chan struct{}, maxRunningPerLogin), sessions: map[string]*session{}, queries: map[string]context.CancelFunc{},
 	}
 	if err := l.checkHost(c.r); err != nil {

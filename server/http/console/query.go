@@ -124,7 +124,7 @@ func (h *Handler) runStateless(ctx context.Context, c *call, db Database, l *log
 	if err != nil {
 		return nil, err
 	}
-	defer l.borrowed.Add(-1)
+	defer l.noteReturned()
 	defer conn.close()
 	response, err := conn.run(ctx, request)
 	if err == nil && conn.status != statusIdle {
@@ -137,7 +137,6 @@ func (h *Handler) runStateless(ctx context.Context, c *call, db Database, l *log
 // takeTurn calls open, which opens a connection. A page sends several queries at once, so at a connection limit
 // it waits for the end of one of those, and tries again.
 func (l *login) takeTurn(ctx context.Context, open func() error) error {
-	const pollEvery = 5 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
 	select {
@@ -157,9 +156,18 @@ func (l *login) takeTurn(ctx context.Context, open func() error) error {
 			select {
 			case <-ctx.Done():
 				return err
-			case <-time.After(pollEvery):
+			case <-l.returned:
 			}
 		}
+	}
+}
+
+// noteReturned counts the end of a borrowed connection, and wakes takeTurn.
+func (l *login) noteReturned() {
+	l.borrowed.Add(-1)
+	select {
+	case l.returned <- struct{}{}:
+	default: // a signal is pending
 	}
 }
 
