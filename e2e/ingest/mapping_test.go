@@ -83,6 +83,13 @@ func TestMapping(t *testing.T) {
 		c.post(204, inSeconds, "hashed,core=1 v=1 1")
 		c.expect("SELECT core FROM hashed", "1")
 	})
+	run("tables with dependents and a weak owner", func(c client) {
+		c.exec(`CREATE SCHEMA lab; CREATE ROLE keeper; CREATE TABLE lab.m (ts timestamptz PRIMARY KEY, v float8) WITH (retention = '100 years');
+			ALTER TABLE lab.m OWNER TO keeper; CREATE VIEW lab.latest AS SELECT max(ts) FROM lab.m`)
+		c.exec("CREATE MATERIALIZED VIEW lab.daily WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), sum(v) FROM lab.m GROUP BY 1")
+		c.post(204, inSeconds+"&db=lab", "m v=1 1")
+		c.expect("SELECT sum FROM lab.daily", "1")
+	})
 	require.Empty(t, roundtrip.Check(t, s.DSN(), roundtrip.Options{}))
 }
 

@@ -143,7 +143,7 @@ func (l *loader) changeTables(ctx context.Context, plans []*plan) error {
 	isLocked := map[schema.TableID]bool{}
 	for _, p := range plans {
 		if len(p.records) > 0 {
-			if err := l.session.ExecAsOwner(ctx, p.target, "LOCK TABLE "+l.qualified(p.Name)); err != nil {
+			if err := l.execAsOwner(ctx, p.target, "LOCK TABLE "+l.qualified(p.Name)); err != nil {
 				return err
 			}
 			isLocked[p.target.ID] = true
@@ -167,12 +167,21 @@ func (l *loader) changeTables(ctx context.Context, plans []*plan) error {
 			}
 		}
 		for _, statement := range p.records {
-			if err := l.session.ExecAsOwner(ctx, p.target, statement); err != nil {
+			if err := l.execAsOwner(ctx, p.target, statement); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// execAsOwner runs a statement about a table. An owner who may not use the table's schema could not even
+// name it, so the first superuser stands in.
+func (l *loader) execAsOwner(ctx context.Context, t *schema.Table, statement string) error {
+	if !l.mayUseSchema(cmp.Or(t.Owner, schema.BootstrapRole)) {
+		t = &schema.Table{Owner: schema.BootstrapRole}
+	}
+	return l.session.ExecAsOwner(ctx, t, statement)
 }
 
 // ddl returns the statements that create a plan's table or its missing columns.

@@ -27,17 +27,20 @@ func (l *loader) admit(plans []*plan) []*plan {
 // mayInsert reports whether the role may insert into any column of a table.
 func (l *loader) mayInsert(t *schema.Table) bool {
 	view := l.view()
-	namespace := view.Object(schema.NamespaceObject, "", t.Namespace)
-	if namespace == nil {
-		return false
-	}
-	if have, _ := privilege.Rights(view, l.role, privilege.Object(namespace)); have&schema.Usage == 0 {
-		return false
-	}
-	return slices.ContainsFunc(t.Columns, func(c schema.Column) bool {
+	return l.mayUseSchema(l.role) && slices.ContainsFunc(t.Columns, func(c schema.Column) bool {
 		need := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: t.Kind(), Name: t.Name, Need: schema.Insert, Inserted: []schema.ColumnID{c.ID}}
 		return privilege.Check(view, l.role, []*privilege.Access{need}) == nil
 	})
+}
+
+func (l *loader) mayUseSchema(role schema.ObjectID) bool {
+	view := l.view()
+	namespace := view.Object(schema.NamespaceObject, "", l.namespace)
+	if namespace == nil {
+		return false
+	}
+	have, _ := privilege.Rights(view, role, privilege.Object(namespace))
+	return have&schema.Usage != 0
 }
 
 // isAdmitted reports whether the request may exceed the quota of a table.
