@@ -59,6 +59,8 @@ const (
 	LevelSenderMappings = 17
 	// LevelTableZones lets a table record the time zone of its local times. An earlier release would forget that zone.
 	LevelTableZones = 17
+	// LevelNotifyTurns lets commits with notifications take their turns at the manager. An earlier release lacks those requests.
+	LevelNotifyTurns = 17
 )
 
 // Levels is the range of levels that a program supports.

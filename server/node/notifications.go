@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/service/notify"
@@ -27,6 +28,7 @@ func (n *Node) openNotifications() {
 			}
 			return replica.ErrNotLeader
 		},
+		SharesTurns: func() bool { return n.cluster.View().Level() >= cluster.LevelNotifyTurns },
 		Dead: func(node schema.NodeID, epoch uint64) bool {
 			return n.registry.View().Dead(live.Coordinator{Node: node, Epoch: epoch})
 		},

@@ -24,6 +24,8 @@ type broker struct {
 	// self is this node. unconfirmed has a signal after its sessions have published without confirm.
 	self        schema.NodeID
 	unconfirmed chan struct{}
+	// turns orders the commits of all nodes. Its lock is taken after mu.
+	turns turns
 
 	mu    sync.Mutex
 	links map[schema.NodeID]*link // nil after close
@@ -38,6 +40,8 @@ type link struct {
 	// epoch is that of the coordinator that has declared to send notifications, or 0.
 	epoch    uint64
 	channels map[string]struct{}
+	// turns are those that the node has taken and not used yet, by its numbers for them.
+	turns map[uint64]*turn
 	// position counts the events that were sent or queued.
 	position uint64
 	// end is called when the broker drops the link. It must not block.
@@ -107,6 +111,7 @@ func (b *broker) close() {
 	defer b.mu.Unlock()
 	for _, l := range b.links {
 		l.end()
+		b.giveUpTurns(l)
 	}
 	b.links = nil
 }
@@ -122,7 +127,7 @@ func (b *broker) attach(l *link) error {
 	if old := b.links[l.node]; old != nil {
 		b.drop(old)
 	}
-	l.channels = map[string]struct{}{}
+	l.channels, l.turns = map[string]struct{}{}, map[uint64]*turn{}
 	b.links[l.node] = l
 	b.send(l, message{kind: kindListen, channels: slices.Collect(maps.Keys(b.listening))})
 	return nil
@@ -142,6 +147,7 @@ func (b *broker) drop(l *link) {
 	delete(b.links, l.node)
 	l.queue = nil
 	l.end()
+	b.giveUpTurns(l)
 	b.unlisten(l, slices.Collect(maps.Keys(l.channels)))
 	if l.epoch != 0 {
 		b.broadcast(message{kind: kindReset})
@@ -156,6 +162,7 @@ func (b *broker) noticeDeaths(dead func(schema.NodeID, uint64) bool) {
 	for _, l := range b.links {
 		if l.epoch != 0 && dead(l.node, l.epoch) {
 			l.epoch = 0
+			b.giveUpTurns(l)
 			b.broadcast(message{kind: kindReset})
 		}
 	}
@@ -182,7 +189,12 @@ func (b *broker) execute(ctx context.Context, q request) (position uint64, err e
 	}
 	switch q.kind {
 	case kindNotify:
-		if b.publish(q.notifications); isDeferred {
+		if q.turn == 0 {
+			b.publish(q.notifications)
+		} else if !b.publishInTurn(l, q) {
+			return 0, errDetached
+		}
+		if isDeferred {
 			signal(b.unconfirmed)
 		}
 	case kindListen:
@@ -191,9 +203,44 @@ func (b *broker) execute(ctx context.Context, q request) (position uint64, err e
 		b.unlisten(l, q.channels)
 	case kindReset:
 		b.broadcast(message{kind: kindReset})
-	case kindDeclare: // it only sets the epoch
+	case kindDeclare:
+		if q.turn != 0 {
+			l.turns[q.turn] = b.turns.take()
+		}
+	case kindGiveUp:
+		if t := l.turns[q.turn]; t != nil {
+			delete(l.turns, q.turn)
+			b.turns.giveUp(t)
+		}
 	}
 	return l.position, nil
+}
+
+// publishInTurn publishes the notifications of a request after those of earlier turns. It returns false if the
+// turn was given up meanwhile. The caller holds mu, which is released during the wait.
+func (b *broker) publishInTurn(l *link, q request) bool {
+	t := l.turns[q.turn]
+	if t == nil { // it was taken over an earlier link
+		t = b.turns.take()
+		l.turns[q.turn] = t
+	}
+	b.mu.Unlock()
+	b.turns.send(t, q.notifications, func(all []Notification) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.publish(all)
+	})
+	b.mu.Lock()
+	defer delete(l.turns, q.turn)
+	return l.turns[q.turn] == t
+}
+
+// giveUpTurns lets later commits pass those of a node that has gone. The caller holds mu.
+func (b *broker) giveUpTurns(l *link) {
+	for _, t := range l.turns {
+		b.turns.giveUp(t)
+	}
+	clear(l.turns)
 }
 
 // publish sends each node the notifications of the channels that it listens on.

@@ -37,6 +37,6 @@
 // # Why nothing is stored
 //
 // Users' traffic could fill etcd, and a replicated table would add a second group to every commit
-// that notifies. Notifications are published after the commit, in the order in which the commits of
-// their node began (order.go). Those of overlapping commits on different nodes can come in any order.
+// that notifies. Notifications are published after the commit, in the order in which the commits
+// began (order.go).
 package notify

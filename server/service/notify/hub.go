@@ -28,6 +28,8 @@ type Options struct {
 	Confirm func(ctx context.Context, term uint64) error
 	// Dead reports whether a node's coordinator of an epoch has died.
 	Dead func(node schema.NodeID, epoch uint64) bool
+	// SharesTurns reports whether every node that may be the manager keeps the turns of commits; see order.go.
+	SharesTurns func() bool
 }
 
 // Hub is a node's access to the notifications of the cluster.
@@ -42,7 +44,9 @@ type Hub struct {
 	work chan struct{}
 	// subscribing keeps the requests to listen and to unlisten in order. It is taken before mu.
 	subscribing sync.Mutex
-	turns       turns
+	// lastTurn is the number of the newest turn at the broker. turns are used instead until Options.SharesTurns.
+	lastTurn atomic.Uint64
+	turns    turns
 
 	mu sync.Mutex
 	// uplink is nil while the hub is not attached. attached is closed when it is set.
@@ -107,13 +111,13 @@ func (h *Hub) KeepListeners(catchesUp func(channel string) bool) {
 //
 // The caller keeps to MaxChannel and MaxPayload, and to a few MiB in one call.
 func (h *Hub) Publish(notifications ...Notification) error {
-	return h.publish(0, slices.Clone(notifications))
+	return h.publish(0, 0, slices.Clone(notifications))
 }
 
 // publish sends notifications over one link after another until the broker has taken them. It has
 // no context because canceling a statement must not lose the notifications of its commit.
-func (h *Hub) publish(epoch uint64, notifications []Notification) error {
-	q := request{epoch: epoch, message: message{kind: kindNotify, notifications: notifications}}
+func (h *Hub) publish(epoch, turn uint64, notifications []Notification) error {
+	q := request{epoch: epoch, turn: turn, message: message{kind: kindNotify, notifications: notifications}}
 	for deadline := time.Now().Add(retryFor); ; {
 		u, err := h.awaitUplink(h.ctx, deadline)
 		if err != nil {
@@ -134,19 +138,20 @@ func (h *Hub) reportLoss() {
 	signal(h.work)
 }
 
-// declare tells the broker, once for each link, that a coordinator sends notifications.
-func (h *Hub) declare(ctx context.Context, epoch uint64) error {
+// declare tells the broker, once for each link, that a coordinator sends notifications. Unless turn is 0,
+// the same request takes that turn. declare returns the link that it has used.
+func (h *Hub) declare(ctx context.Context, epoch, turn uint64) (*uplink, error) {
 	h.mu.Lock()
 	h.epoch = epoch
 	h.mu.Unlock()
 	for deadline := time.Now().Add(retryFor); ; {
 		u, err := h.awaitUplink(ctx, deadline)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if u.declared.Load() == epoch || h.call(u, request{epoch: epoch, message: message{kind: kindDeclare}}) {
+		if u.declared.Load() == epoch && turn == 0 || h.call(u, request{epoch: epoch, turn: turn, message: message{kind: kindDeclare}}) {
 			u.declared.Store(epoch)
-			return nil
+			return u, nil
 		}
 	}
 }
@@ -185,6 +190,6 @@ func (h *Hub) apply(m message) {
 		}
 	case kindReset:
 		h.interrupt("A transaction may have committed without sending its notifications.")
-	case kindDeclare: // only nodes send it
+	case kindDeclare, kindGiveUp: // only nodes send them
 	}
 }

@@ -28,6 +28,7 @@ type testCluster struct {
 	dead        atomic.Uint32 // a node whose coordinator has died
 	calls       atomic.Int32
 	unreachable atomic.Bool
+	holdsLevel  atomic.Bool
 }
 
 func withCluster(t *testing.T, f func(*testing.T, *testCluster)) {
@@ -49,7 +50,8 @@ func withCluster(t *testing.T, f func(*testing.T, *testCluster)) {
 					}
 					return nil
 				},
-				Dead: func(node schema.NodeID, _ uint64) bool { return c.dead.Load() == uint32(node) },
+				SharesTurns: func() bool { return !c.holdsLevel.Load() },
+				Dead:        func(node schema.NodeID, _ uint64) bool { return c.dead.Load() == uint32(node) },
 			})
 			t.Cleanup(c.hubs[node].Close)
 		}
@@ -330,7 +332,16 @@ func TestKeptListeners(t *testing.T) {
 // A commit that has released its locks, and is slow to return, is still heard before a later one. A commit that
 // fails or takes long holds nobody up for ever.
 func TestCommitsAreHeardInOrder(t *testing.T) {
+	for last := schema.NodeID(1); last <= 3; last++ {
+		checkOrderOfCommits(t, last, false)
+	}
+	checkOrderOfCommits(t, 2, true)
+}
+
+// checkOrderOfCommits makes the slow commits on node 2, and the last one on a given node.
+func checkOrderOfCommits(t *testing.T, last schema.NodeID, holdsLevel bool) {
 	withCluster(t, func(t *testing.T, c *testCluster) {
+		c.holdsLevel.Store(holdsLevel)
 		listener := c.session(1, "a")
 		commitSlowly := func(payload string, d time.Duration, failure error) {
 			s := c.session(2)
@@ -343,11 +354,24 @@ func TestCommitsAreHeardInOrder(t *testing.T) {
 		commitSlowly("large", time.Minute, nil)
 		commitSlowly("first", turnPatience/2, nil)
 		commitSlowly("failed", turnPatience/4, errors.New("conflict"))
-		c.session(2).send("a", "second")
+		c.session(last).send("a", "second")
 		settle()
 		require.Equal(t, []string{"first", "second"}, listener.payloads())
 		time.Sleep(time.Minute)
 		require.Equal(t, []string{"large"}, listener.payloads())
+	})
+}
+
+// The turn of a node that has died in a commit delays no later commit.
+func TestTurnOfDeadNodeEnds(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *testCluster) {
+		_, err := c.hubs[2].takeTurn(t.Context(), 1)
+		require.NoError(t, err)
+		c.dead.Store(2)
+		settle()
+		began := time.Now()
+		c.session(3).send("a", "later")
+		require.Zero(t, time.Since(began))
 	})
 }
 

@@ -44,8 +44,10 @@ const (
 	kindUnlisten
 	// kindReset disconnects all listeners.
 	kindReset
-	// kindDeclare is a request that only sets the link's epoch, possibly to 0.
+	// kindDeclare is a request that sets the link's epoch, possibly to 0, and takes its turn if it names one.
 	kindDeclare
+	// kindGiveUp is a request that ends a turn without notifications.
+	kindGiveUp
 )
 
 // message is the content of a request to the broker, or of an event from it. It is immutable.
@@ -78,7 +80,7 @@ func (m message) write(w *wire.Writer) {
 
 func readMessage(r *wire.Reader) message {
 	return message{
-		kind:     kind(r.UintMax(uint64(kindDeclare))),
+		kind:     kind(r.UintMax(uint64(kindGiveUp))),
 		channels: wire.ReadList(r, r.String),
 		notifications: wire.ReadList(r, func() Notification {
 			return Notification{Channel: r.String(), Payload: r.String(), PID: uint32(r.UintMax(math.MaxUint32))}
@@ -94,6 +96,8 @@ type request struct {
 	// epoch, unless 0, declares that the node's coordinator of that epoch sends notifications.
 	epoch uint64
 	message
+	// turn, unless 0, is the node's number for the turn of a commit. Only then is it encoded.
+	turn uint64
 }
 
 func (q request) encode() []byte {
@@ -101,13 +105,18 @@ func (q request) encode() []byte {
 	w.Uint(uint64(q.node))
 	w.Uint(q.link)
 	w.Uint(q.epoch)
-	q.write(&w)
+	if q.write(&w); q.turn != 0 {
+		w.Uint(q.turn)
+	}
 	return w.B
 }
 
 func decodeRequest(b []byte) (request, error) {
 	r := wire.NewReader(b)
 	q := request{node: schema.NodeID(r.UintMax(math.MaxUint16)), link: r.Uint(), epoch: r.Uint(), message: readMessage(r)}
+	if r.HasMore() {
+		q.turn = r.Uint()
+	}
 	return q, r.Done()
 }
 

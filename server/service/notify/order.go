@@ -1,19 +1,53 @@
 package notify
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
 )
 
 // Notifications are published after their commit, when its locks are free. A transaction that has waited for
-// one of those could then commit and publish first. So each commit takes a turn before it begins.
+// one of those could then commit and publish first. So each commit takes a turn before it begins. The broker keeps
+// the turns, because the two transactions may commit on different nodes, even if their clients use the same.
+
+// takeTurn precedes a commit with notifications. The caller then calls end once: with the notifications if the
+// commit has succeeded, and otherwise with nil.
+func (h *Hub) takeTurn(ctx context.Context, epoch uint64) (end func([]Notification), err error) {
+	if !h.opts.SharesTurns() {
+		return h.takeOwnTurn(ctx, epoch)
+	}
+	number := h.lastTurn.Add(1)
+	u, err := h.declare(ctx, epoch, number)
+	return func(notifications []Notification) {
+		if notifications == nil {
+			h.call(u, request{turn: number, message: message{kind: kindGiveUp}}) // a failure ends the link, and its turns
+			return
+		}
+		_ = h.publish(epoch, number, notifications) // it reports a loss itself
+	}, err
+}
+
+// takeOwnTurn is takeTurn among the commits of this node alone.
+func (h *Hub) takeOwnTurn(ctx context.Context, epoch uint64) (end func([]Notification), err error) {
+	if _, err := h.declare(ctx, epoch, 0); err != nil {
+		return nil, err
+	}
+	t := h.turns.take()
+	return func(notifications []Notification) {
+		if notifications == nil {
+			h.turns.giveUp(t)
+			return
+		}
+		h.turns.send(t, notifications, func(all []Notification) { _ = h.publish(epoch, 0, all) })
+	}, nil
+}
 
 // turnPatience is how long a finished commit waits for earlier ones that are still running. Such a commit is
 // large or blocked. If it had released a lock for the later one, it would have ended long before.
 const turnPatience = time.Second
 
-// turns is the queue of this node's commits with notifications. A session has at most one of them.
+// turns is a queue of commits with notifications. A session has at most one of them.
 type turns struct {
 	mu    sync.Mutex
 	queue []*turn
@@ -26,7 +60,8 @@ type turns struct {
 // turn is a place in that queue. notifications is nil until its commit has succeeded.
 type turn struct {
 	notifications []Notification
-	isSent        bool
+	// isOver is set once they are published, or the turn is given up.
+	isOver bool
 }
 
 func (q *turns) take() *turn {
@@ -37,21 +72,22 @@ func (q *turns) take() *turn {
 	return t
 }
 
-// giveUp ends the turn of a commit that has failed.
+// giveUp ends the turn of a commit that has failed, or whose node has gone.
 func (q *turns) giveUp(t *turn) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.queue = slices.DeleteFunc(q.queue, func(x *turn) bool { return x == t })
+	t.isOver = true
 	q.wake()
 }
 
 // send returns when some call of publish has had the notifications of a turn, after those of the earlier turns.
-// Commits that end together share a call, because each call waits for the manager.
+// Commits that end together share a call. It also returns if the turn is given up.
 func (q *turns) send(t *turn, notifications []Notification, publish func([]Notification)) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	t.notifications = notifications
-	for passes, limit := false, time.Now().Add(turnPatience); !t.isSent; {
+	for passes, limit := false, time.Now().Add(turnPatience); !t.isOver; {
 		if ready := q.takeReady(passes); len(ready) > 0 {
 			var all []Notification
 			for _, x := range ready {
@@ -63,7 +99,7 @@ func (q *turns) send(t *turn, notifications []Notification, publish func([]Notif
 			q.mu.Lock()
 			q.isSending = false
 			for _, x := range ready {
-				x.isSent = true
+				x.isOver = true
 			}
 			q.wake()
 			continue

@@ -210,48 +210,55 @@ func (s *Session) Commit(ctx context.Context, commit func() (ambiguous bool, err
 	if len(channels) > maxChannels {
 		return sqlerr.New(sqlerr.ProgramLimitExceeded, "a session listens on at most %d channels", maxChannels)
 	}
-	err := s.prepare(ctx, requested, len(notifications) > 0)
-	ambiguous := false
-	var place *turn
-	if err == nil {
-		if len(notifications) > 0 {
-			place = s.hub.turns.take()
-			defer s.hub.turns.giveUp(place) // which does nothing once it is sent
+	err := s.listen(ctx, requested)
+	// published stays nil unless the commit succeeds, so that even a panic ends the turn.
+	var published []Notification
+	if err == nil && len(notifications) > 0 {
+		var endTurn func([]Notification)
+		if endTurn, err = s.hub.takeTurn(ctx, s.epoch); err == nil {
+			defer func() { endTurn(published) }()
 		}
+	}
+	ambiguous := false
+	if err == nil {
 		ambiguous, err = commit()
 	}
 	if err == nil {
-		s.channels = channels
+		s.channels, published = channels, notifications
 	}
 	if len(changes) > 0 && s.listener != nil {
 		s.listener.keepOnly(s.channels) // carries out UNLISTEN, or undoes LISTEN after an error
 	}
-	switch {
-	case len(notifications) == 0:
-	case err == nil:
-		s.hub.turns.send(place, notifications, func(all []Notification) {
-			_ = s.hub.publish(s.epoch, all) // it reports a loss itself
-		})
-	case ambiguous:
+	if err != nil && ambiguous && len(notifications) > 0 {
 		s.hub.reportLoss()
 	}
 	return err
 }
 
-// prepare subscribes to channels, and declares that this coordinator sends notifications.
-func (s *Session) prepare(ctx context.Context, channels []string, notifies bool) error {
-	if len(channels) > 0 {
-		if s.listener == nil {
-			s.listener = s.hub.newListener(s.client)
-		}
-		if err := s.listener.listen(ctx, channels); err != nil {
-			return err
-		}
+// listen subscribes to channels.
+func (s *Session) listen(ctx context.Context, channels []string) error {
+	if len(channels) == 0 {
+		return nil
 	}
-	if notifies {
-		return s.hub.declare(ctx, s.epoch)
+	if s.listener == nil {
+		s.listener = s.hub.newListener(s.client)
 	}
-	return nil
+	return s.listener.listen(ctx, channels)
+}
+
+// CatchUp returns when the notifications that any node has published so far are waiting for Deliver. It follows
+// a commit that another node has made for this session.
+func (s *Session) CatchUp() {
+	if !s.IsListening() {
+		return
+	}
+	s.hub.mu.Lock()
+	u := s.hub.uplink
+	s.hub.mu.Unlock()
+	// Without a link, the listeners have been interrupted. The request changes nothing, but waits for the link's events.
+	if u != nil {
+		s.hub.call(u, request{message: message{kind: kindUnlisten}})
+	}
 }
 
 // applyChanges returns the channels after the changes, oldest first, and those of them that a
