@@ -153,7 +153,7 @@ func (w *table) probeClosed(ctx context.Context, seek *remotescan.Prober, wanted
 	for _, k := range wanted {
 		ts, value, ok, err := seek.Newest(k.locator)
 		if err == nil && ok && len(value) == 0 {
-			err = w.t.RowLocks.removed(w.tbl, ts)
+			err = w.reuseKey(ts)
 		}
 		if err != nil {
 			return nil, err

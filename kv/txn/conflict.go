@@ -192,6 +192,11 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	var home layout.Place
 	var first []schema.Shard
 	var closedKeys []closedKey
+	// No restart shows a transaction that keeps its snapshot that a key has been freed, so it has to ask.
+	var homes []orderedKey
+	if t.isolation != ReadCommitted && !t.CallerRetries && w.arbiters[index] && t.db.knowsLockPurposes() {
+		homes = make([]orderedKey, len(rows))
+	}
 	for i, row := range rows {
 		p := w.route.placeOf(w.enc.Columns(), int(row), layout.Place{}, 0)
 		var key []byte
@@ -235,12 +240,20 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			own.Want(locator, i)
 		}
 		locators[i], arena = locator, locator[len(locator):]
+		if homes != nil {
+			homes[i] = orderedKey{located: located{t.buffer(first[0].Group), first[0].ID, slices.Clone(key)}, isIndex: at >= 0}
+		}
 		if seek.Remote() {
 			seek.Want(first[0].Group, locators[i])
 		}
 	}
 	if err := w.lookUpOwn(ctx, own, latest); err != nil {
 		return err
+	}
+	if homes != nil {
+		if err := w.dropFreedKeys(ctx, homes, own, locators); err != nil {
+			return errors.Join(err, seek.Close())
+		}
 	}
 	inClosed, err := w.seenInClosed(ctx, closedKeys, latest)
 	if err != nil {

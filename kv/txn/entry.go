@@ -202,7 +202,7 @@ func (w *table) judge(own *keySet, seek *remotescan.Prober, cols []*vector.Vecto
 					return w.entryTaken(x, cols, int(r), true)
 				}
 				if ok {
-					if err := w.t.RowLocks.removed(w.tbl, ts); err != nil {
+					if err := w.reuseKey(ts); err != nil {
 						return err
 					}
 				}
@@ -314,7 +314,7 @@ func (w *table) putEntry(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.Wri
 		return err
 	}
 	before := ws.Len()
-	ws.Begin(shard, w.seenAt())
+	ws.Begin(shard, w.seenAt(check))
 	ws.AddEntry(kind, check, key, value)
 	return l.Wrote(ws, before)
 }

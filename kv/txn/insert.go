@@ -222,9 +222,10 @@ func (w *table) pack(l *writebuf.Buffer, shard schema.ShardID, rows []uint16, id
 	return nil
 }
 
-// seenAt returns the timestamp at which what is written was looked up, 0 if it was not.
-func (w *table) seenAt() schema.Timestamp {
-	if w.unseen {
+// seenAt returns the timestamp at which the key of a write with a check was looked up, 0 if it was not. With 0,
+// the commit also accepts a new key whose deletion is newer than the snapshot.
+func (w *table) seenAt(check mvcc.Check) schema.Timestamp {
+	if w.unseen || check == mvcc.Absent && w.t.hasReusedKeysOf(w.tbl) {
 		return 0
 	}
 	return w.t.Snapshot.readTS
@@ -254,7 +255,7 @@ func (w *table) put(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKin
 			growth = w.growthOf(rows[:n])
 		}
 		before := ws.Len()
-		ws.Begin(shard, w.seenAt())
+		ws.Begin(shard, w.seenAt(check))
 		w.announce(ws, shard, n, w.loadedTimes(kind, rows[:n]))
 		ws.NoteGrowth(growth)
 		w.enc.AppendWrites(ws, kind, check, rows[:n], size, ids)
@@ -273,7 +274,7 @@ func (w *table) putKey(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.Write
 		return err
 	}
 	before := ws.Len()
-	ws.Begin(shard, w.seenAt())
+	ws.Begin(shard, w.seenAt(check))
 	ws.Add(kind, check, key, value)
 	return l.Wrote(ws, before)
 }
@@ -483,7 +484,7 @@ func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *targ
 	}
 	ts, value, ok, err := seek.Newest(w.locator)
 	if err == nil && ok && len(value) == 0 {
-		err = w.t.RowLocks.removed(w.tbl, ts)
+		err = w.reuseKey(ts)
 	}
 	return len(value) > 0, err
 }

@@ -295,6 +295,8 @@ type locker struct {
 	gathered      []lockRun
 	gatheredBytes int
 	isContended   bool
+	// beforeWait, unless nil, is called once if a key is locked, and before the locker waits for it.
+	beforeWait func() error
 }
 
 // fits reports whether a key can join the request that is being collected.
@@ -356,6 +358,18 @@ func (k *locker) flush(ctx context.Context) error {
 		return k.endRequest(k.send(ctx))
 	}
 	k.w.t.RowLocks.lockedIn(k.list.Group) // the group must be unlocked whatever becomes of the request
+	if beforeWait := k.beforeWait; beforeWait != nil {
+		k.wait = replica.NoWait
+		err := k.record(k.send(ctx))
+		k.wait = replica.WaitForLock
+		if _, isLocked := errors.AsType[*LockedError](err); !isLocked {
+			return err
+		}
+		k.beforeWait = nil
+		if err := beforeWait(); err != nil {
+			return err
+		}
+	}
 	return k.record(k.send(ctx))
 }
 
@@ -550,6 +564,10 @@ func (w *table) awaitRemovedKeys(ctx context.Context) error {
 // transaction has written before, because that write has locked them.
 func (w *table) lockInserted(ctx context.Context, own *keySet, runs []run) error {
 	k := locker{w: w, strength: replica.Update}
+	// Here the lock of a key is that of its row, which readers may hold for long. A duplicate need not wait for them.
+	if w.route.KeyCheck == layout.InRowPlace && w.t.db.knowsLockPurposes() {
+		k.beforeWait = func() error { return w.refuseTakenKeys(ctx, own, runs) }
+	}
 	for _, u := range runs {
 		if !w.t.RowLocks.insertsLocked(len(u.rows)) {
 			break
@@ -573,6 +591,46 @@ func (w *table) lockInserted(ctx context.Context, own *keySet, runs []run) error
 		}
 	}
 	return w.t.RowLocks.optional(k.flush(ctx))
+}
+
+// refuseTakenKeys waits for the transactions that write the primary keys of some loaded rows. It then returns the
+// error for the first of those keys that a committed row has.
+func (w *table) refuseTakenKeys(ctx context.Context, own *keySet, runs []run) (err error) {
+	var wanted []orderedKey
+	for _, u := range runs {
+		for _, row := range u.rows {
+			if key := w.enc.Key(int(row)); !own.has(key) {
+				wanted = append(wanted, orderedKey{located: located{u.to.keyList, u.to.keyShard, key}})
+			}
+		}
+	}
+	if _, err := w.watch(ctx, wanted); err != nil {
+		return err
+	}
+	seek, err := w.newKeyProber(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, seek.Close()) }()
+	if seek.Remote() {
+		if err := w.probeKeys(ctx, own, &seek, runs); err != nil {
+			return err
+		}
+	}
+	for _, u := range runs {
+		for _, row := range u.rows {
+			key := w.enc.Key(int(row))
+			if own.has(key) {
+				continue
+			}
+			if isTaken, err := w.committed(ctx, &seek, u.to, key); err != nil {
+				return err
+			} else if isTaken {
+				return w.taken(int(row))
+			}
+		}
+	}
+	return nil
 }
 
 // lockEntries is lockInserted for the entries of a batch that must be their row's alone.
@@ -617,16 +675,6 @@ func (rl *RowLocks) overtaken(e *ConflictError) error {
 		s.mustRetreat = true
 	}
 	return e
-}
-
-// removed reports a conflict for an insert of a key that was deleted at ts, after the read
-// timestamp. Commit would refuse the insert anyway, but the transaction must not go on until then:
-// its snapshot still has the old row's index entries, which would all lead to the new row.
-func (rl *RowLocks) removed(tbl *schema.Table, ts schema.Timestamp) error {
-	if ts <= rl.txn.Snapshot.readTS {
-		return nil
-	}
-	return rl.overtaken(&ConflictError{Table: tbl, Gone: true})
 }
 
 // Outdated reports whether the statement has met something that changed after it began.

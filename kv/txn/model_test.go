@@ -69,12 +69,14 @@ func (m *model) id(r row) string {
 
 // modelTxn is what a transaction should be.
 type modelTxn struct {
-	tx   *Txn
-	iso  Isolation
-	base map[string]row // committed at the read timestamp
-	at   int            // the commit it is of
-	log  []modelWrite
-	seen int // writes that the statement sees
+	// hasReused means that it has inserted a key that was deleted after its snapshot.
+	hasReused bool
+	tx        *Txn
+	iso       Isolation
+	base      map[string]row // committed at the read timestamp
+	at        int            // the commit it is of
+	log       []modelWrite
+	seen      int // writes that the statement sees
 	// points are savepoints and how many writes there were.
 	points []modelPoint
 }
@@ -487,10 +489,12 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 				if _, live := m.rows[id]; live && !alone {
 					return ErrDuplicateKey
 				}
-				if m.changed[id] > x.at && !alone {
-					return ErrConflict // the key was deleted after the snapshot
+				isReused := m.changed[id] > x.at && !alone // the key was deleted after the snapshot
+				if isReused && (x.tx.isolation == ReadCommitted || x.tx.CallerRetries) {
+					return ErrConflict
 				}
-				if w.absent, w.checks = true, true; alone {
+				x.hasReused = x.hasReused || isReused
+				if w.absent, w.checks = true, true; alone || isReused {
 					w.at = m.now
 				}
 			}
@@ -503,6 +507,9 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 	wrote := func(x *modelTxn, want, err error) {
 		if want == nil {
 			require.NoError(t, err)
+			if x.hasReused { // its snapshot may now have two rows with one key, which the model cannot represent
+				finish(x, true)
+			}
 			return
 		}
 		if errors.Is(err, ErrConflict) {
@@ -513,7 +520,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			require.ErrorAs(t, err, &d)
 			require.Len(t, d.Key, len(tbl.Key))
 		}
-		if len(x.points) == 0 {
+		if len(x.points) == 0 || x.hasReused {
 			finish(x, false)
 			return
 		}
@@ -701,9 +708,8 @@ func checkShards(t require.TestingT, e *env, tbl *schema.Table, want int) {
 	require.Zero(t, reserved)
 }
 
-// A transaction cannot insert a key that its snapshot still has and that another transaction has
-// deleted since. TestModel found this history: the insert succeeded, and an index scan then
-// returned the new row twice, once through the old row's entry.
+// A transaction can insert a key that its snapshot still has and that another transaction has deleted
+// since. An index scan must not return the new row twice then, once through the old row's entry.
 func TestInsertOfKeyDeletedAfterSnapshot(t *testing.T) {
 	e := newEnv(t, nil)
 	for _, shape := range shapes {
@@ -723,13 +729,21 @@ func TestInsertOfKeyDeletedAfterSnapshot(t *testing.T) {
 		require.NoError(t, deleter.Delete(bg, tbl, locatorsOf(rows), vector.Rows{N: 1}, batchOf([]row{old})))
 		require.NoError(t, deleter.Commit(bg))
 
+		fresh := row{0, 1, "", 2}
+		byHost := read.Spec{Table: tbl, Index: tbl.IndexNamed(tbl.Name + "_host").ID, Ranges: []read.IndexRange{{}}}
 		before := reader.Savepoint()
-		require.ErrorIs(t, reader.Insert(bg, tbl, batchOf([]row{{0, 1, "", 2}})), ErrConflict, shape.name)
+		require.NoError(t, reader.Insert(bg, tbl, batchOf([]row{fresh})), shape.name)
 		require.NoError(t, reader.RollbackTo(before))
 		require.NoError(t, reader.Statement(bg))
-		byHost := read.Spec{Table: tbl, Index: tbl.IndexNamed(tbl.Name + "_host").ID, Ranges: []read.IndexRange{{}}}
 		require.Equal(t, []row{old}, rowsOf(scan(t, reader, byHost)), shape.name)
+
+		require.NoError(t, reader.Insert(bg, tbl, batchOf([]row{fresh})), shape.name)
+		require.NoError(t, reader.Statement(bg))
+		isOld := func(r row) bool { return r == old } // which stays visible if the new row is in another shard
+		require.Equal(t, []row{fresh}, slices.DeleteFunc(rowsOf(scan(t, reader, byHost)), isOld), shape.name)
 		require.NoError(t, reader.Commit(bg))
+		require.Equal(t, []row{fresh}, e.all(tbl), shape.name)
+		require.Empty(t, e.check(tbl), shape.name)
 	}
 }
 

@@ -126,7 +126,7 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16)
 		return err
 	}
 	before := ws.Len()
-	ws.Begin(r.shard, w.seenAt())
+	ws.Begin(r.shard, w.seenAt(mvcc.Unchanged))
 	w.announce(ws, r.shard, 1, w.deletedTime(r.rowKey, row))
 	ws.NoteGrowth(w.growthOf([]uint16{row}))
 	ws.Add(mvcc.Delete, mvcc.Unchanged, r.rowKey, nil)

@@ -19,6 +19,8 @@ import (
 // Scan opens a read at the statement's timestamp. The scan must be closed before the transaction's
 // commit or rollback.
 func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
+	index := s.Index
+	t.avoidStaleEntries(&s)
 	if err = t.Snapshot.beginRead(ctx); err == nil {
 		err = t.statement().checkPastOfAllGroups(ctx, s.Table)
 	}
@@ -41,6 +43,7 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 	if err != nil {
 		return nil, t.Snapshot.scanError(s.Table, err)
 	}
+	s.Index = index // the rows that the statement depends on are those of the index's ranges
 	t.Snapshot.noteScan(&s)
 	return sc, nil
 }
@@ -66,7 +69,7 @@ func (noRows) Close() error               { return nil }
 // sites so that each row is found by exactly one. With an Order, each site returns its own rows in
 // that order.
 func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
-	if !t.db.shared() || t.provisional.isConfined() {
+	if !t.db.shared() || t.provisional.isConfined() || t.hasReusedKeysOf(s.Table) {
 		return false, nil
 	}
 	if err := t.Snapshot.beginRead(ctx); err != nil || t.Snapshot.predates(s.Table) {

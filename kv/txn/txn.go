@@ -98,6 +98,8 @@ type Txn struct {
 	indexes []cleanup.Index
 
 	nesting nesting
+	// reused are the storages for which HasReusedKeys holds.
+	reused []schema.TableID
 
 	buffered writebuf.Set
 	tables   map[schema.TableID]*table

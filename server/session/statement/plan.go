@@ -302,11 +302,18 @@ func (ps *Plans) Options(view *catalog.View, given []types.Type, values *value.S
 
 // indexesAt returns the timestamp that indexes must not be newer than, 0 for any.
 func (ps *Plans) indexesAt() schema.Timestamp {
-	if !ps.runner.Tx.behind {
+	switch tx := &ps.runner.Tx; {
+	case !tx.behind:
 		return 0
+	case tx.txn.HasReusedKeys():
+		return beforeAllIndexes
+	default:
+		return tx.txn.Snapshot.FixedTS()
 	}
-	return ps.runner.Tx.txn.Snapshot.FixedTS()
 }
+
+// beforeAllIndexes is a result of indexesAt that hides every index, even one that is as old as its table.
+const beforeAllIndexes schema.Timestamp = 1
 
 // tables is what the planner sees of the catalog.
 type tables struct {
@@ -325,7 +332,9 @@ func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool
 		return nil, false // users reach these tables only through their views
 	}
 	table = t.view.Table(namespace, name)
-	newer := func(x schema.Index) bool { return x.State == schema.IndexReady && x.Since > t.at }
+	newer := func(x schema.Index) bool {
+		return x.State == schema.IndexReady && (x.Since > t.at || t.at == beforeAllIndexes)
+	}
 	if t.at == 0 || table == nil || !slices.ContainsFunc(table.Indexes, newer) {
 		return table, false
 	}
