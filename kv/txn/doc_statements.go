@@ -80,6 +80,8 @@ package txn
 //   - If the stream breaks, the origin asks the named group to record an abort, and the first decision
 //     stands. Only after an abort does it run the statement itself. The leader sends the reply before
 //     it commits, so the origin almost always has it. If not, the client gets 08007 (transaction_resolution_unknown).
+//   - When the origin is fenced, the leader cancels all its guests at once. Their locks are the leader's own, so
+//     no sweep would release them.
 //   - A statement without effects leaves its confirmation to the origin, if that is one of three voters
 //     of each group that it has used. The leader still had each term after its last use, and the origin
 //     has it when the reply arrives. They are a majority, so no later leader existed at the last use.

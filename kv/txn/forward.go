@@ -37,6 +37,9 @@ const (
 // returnTimeout is how long a deposed leader may take to give a lent transaction back.
 const returnTimeout = time.Second
 
+// readCancelTimeout is how long a leader may take to end a cancelled job that writes nothing. No outcome depends on its answer.
+const readCancelTimeout = 200 * time.Millisecond
+
 var (
 	// ErrNotForwarded means that a forwarded job has had no effect and never will, so its origin may run it.
 	ErrNotForwarded = errors.New("txn: the leader has not run the statement")
@@ -131,7 +134,7 @@ type forwarding struct {
 // Forward has a leader run a job, and returns its reply. The error is ErrNotForwarded, ErrUnknown, or one that
 // has ended a lent transaction.
 //
-// The end of ctx cancels the job at the leader. Forward still waits for the reply, because the job may have committed.
+// The end of ctx cancels the job at the leader. If the job MayWrite, Forward still waits for the reply, because it may have committed.
 func (db *DB) Forward(ctx context.Context, job *Job) ([]byte, error) {
 	group := db.leader(job.Group)
 	node, err := group.Leader(ctx)
@@ -161,7 +164,11 @@ func (db *DB) Forward(ctx context.Context, job *Job) ([]byte, error) {
 		onNewLeader = func(error) { go f.cancel(streaming, hangUp, returnTimeout) }
 	}
 	defer group.Watch(streaming, node, onNewLeader)()
-	defer context.AfterFunc(ctx, func() { f.cancel(streaming, hangUp, learnTimeout) })()
+	patience := readCancelTimeout
+	if job.MayWrite {
+		patience = learnTimeout
+	}
+	defer context.AfterFunc(ctx, func() { f.cancel(streaming, hangUp, patience) })()
 	last, err := f.exchange(ctx, streaming, w.B)
 	switch {
 	case err == nil:

@@ -7,10 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
+	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -60,6 +63,7 @@ type witnessedTerm struct {
 // outcome out by itself.
 func (db *DB) ServeForwarded(run func(ctx context.Context, g *Guest, job []byte) error) (remove func()) {
 	var running sync.Map // the Guests by the IDs of their requests
+	stopWatching := db.endGuestsOfFenced(&running)
 	mux := db.router.Mux()
 	removeRun := mux.HandleExchange(methodForward, func(ctx context.Context, request []byte, pipe wire.Pipe) (_ []byte, err error) {
 		defer db.sites.SurvivePanic(&err)
@@ -74,6 +78,9 @@ func (db *DB) ServeForwarded(run func(ctx context.Context, g *Guest, job []byte)
 		defer g.cancel(nil)
 		running.Store(id, g)
 		defer running.Delete(id)
+		if db.isFenced(id) { // the watcher may have passed already
+			return nil, ErrNotForwarded
+		}
 		var state wire.Writer
 		if isLent {
 			err = g.runLent(r, &state, func() error { return run(ctx, g, job) })
@@ -95,7 +102,33 @@ func (db *DB) ServeForwarded(run func(ctx context.Context, g *Guest, job []byte)
 	return func() {
 		removeRun()
 		removeCancel()
+		stopWatching()
 	}
+}
+
+// endGuestsOfFenced ends the running Guests of each coordinator that is fenced, until stop is called. Their locks
+// may be this node's, so the leaders would not release them, and a silent origin closes no connection.
+func (db *DB) endGuestsOfFenced(running *sync.Map) (stop func()) {
+	if db.opts.Peers == nil {
+		return func() {}
+	}
+	return db.Background().Start(db.halted, background.Job{
+		Name: "forwarded_statements", Class: admission.Vital, Watch: db.watchRegistry(),
+		Run: db.ifShared(func(context.Context) {
+			for key, value := range running.Range {
+				id, _ := key.(replica.TxnID)
+				if g, ok := value.(*Guest); ok && db.isFenced(id) {
+					g.cancel(nil)
+					wire.HangUp(g.pipe) // it may be waiting for the origin's answer
+				}
+			}
+		}),
+	})
+}
+
+// isFenced reports whether the coordinator that has made an ID is fenced.
+func (db *DB) isFenced(id replica.TxnID) bool {
+	return db.opts.Peers != nil && db.opts.Peers.Registry.View().Dead(live.Coordinator{Node: id.Node(), Epoch: id.Epoch()})
 }
 
 // runLent calls run between borrowing the origin's transaction and giving it back, even after a panic.
@@ -186,7 +219,7 @@ func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ sc
 	w.Bool(awaitsAnswer)
 	name.write(&w)
 	w.Raw(g.reply)
-	// The transaction holds its locks meanwhile, and they are this node's, so fencing a frozen origin would not free them.
+	// The transaction holds its locks meanwhile, so it must not wait for an origin that is slow but not fenced.
 	if awaitsAnswer || len(w.B) > maxUnblockedSend {
 		defer time.AfterFunc(route.RetryFor, func() { wire.HangUp(g.pipe) }).Stop()
 	} else if g.ReturnsNoRows {

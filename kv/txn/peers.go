@@ -116,24 +116,29 @@ func (db *DB) startPeers() {
 			_, changed := o.Catalog()
 			return changed
 		}))
-	seen := o.Registry.View().Rev()
-	awaitChange := func(ctx context.Context) error {
-		view, err := o.Registry.WaitRev(ctx, seen+1)
-		if err == nil {
-			seen = view.Rev()
-		}
-		return err
-	}
 	stopJobs := db.Background().Start(ctx,
 		background.Job{Name: "heartbeats", Class: admission.Vital, Every: manager.BeatEvery, Run: db.ifShared(func(ctx context.Context) {
 			_ = db.beat(ctx, p.heartbeat.Tick) // Connected tells of lasting failures
 		})},
 		// Only a change of the metadata brings new work. The periodic runs repeat what has failed.
-		background.Job{Name: "table_locks", Class: admission.Vital, Watch: awaitChange, Every: claimsRetry, Run: db.ifShared(db.tendClaims)},
+		background.Job{Name: "table_locks", Class: admission.Vital, Watch: db.watchRegistry(), Every: claimsRetry, Run: db.ifShared(db.tendClaims)},
 		background.Job{Name: "remote_write_sets", Class: admission.Vital, Every: time.Second, Run: db.ifShared(func(context.Context) {
 			db.buffers.EvictSiteIndexes(writebuf.SiteIndexIdle)
 		})})
 	p.remove = append(p.remove, stopJobs, func() { db.buffers.EvictSiteIndexes(0) })
+}
+
+// watchRegistry returns the Watch of a job that runs after each change of the registry.
+func (db *DB) watchRegistry() func(context.Context) error {
+	registry := db.opts.Peers.Registry
+	seen := registry.View().Rev()
+	return func(ctx context.Context) error {
+		view, err := registry.WaitRev(ctx, seen+1)
+		if err == nil {
+			seen = view.Rev()
+		}
+		return err
+	}
 }
 
 // ifShared makes a job's run of a function that has no work while this node is alone.

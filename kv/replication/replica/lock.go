@@ -205,6 +205,10 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		mu.Unlock()
 		err := l.await(ctx, w, r.Timeout, r.DeadlockTimeout)
 		mu.Lock()
+		// The waiters of a fenced coordinator would otherwise get the lock in turn, and each keep it until a sweep.
+		if err == nil && l.g.h.opts.Gone(o.Txn.Node(), o.Txn.Epoch()) {
+			err = ErrAborted
+		}
 		if err != nil {
 			t.Leave(w)
 			return false, err
