@@ -28,25 +28,22 @@ func (b *builder) paced(n physical.Node, input op.Operator) op.Operator {
 }
 
 // demandOn returns the demand that n follows, or nil. If currval may be asked, a row has to pass all later
-// operators before the next one takes its value from a sequence.
+// operators before the next one uses a sequence.
 func (b *builder) demandOn(n physical.Node) *op.Demand {
-	if b.env.RecallsValues && movesSequence(n) {
+	if b.env.RecallsValues && mayUseSequence(n) {
 		return new(op.Demand)
 	}
 	return b.env.analysis.On(n)
 }
 
-func movesSequence(n physical.Node) bool {
-	var exprs []expr.Expr
-	switch n := n.(type) {
-	case *physical.Project:
-		exprs = n.Exprs
-	case *physical.Values:
-		exprs = slices.Concat(n.Rows...)
+// mayUseSequence reports whether n makes the rows of a call that may take or recall a value of a sequence.
+// Any user-defined function may do so.
+func mayUseSequence(n physical.Node) bool {
+	switch n.(type) {
+	case *physical.Project, *physical.Values:
+		return physical.OwnEffect(n) >= expr.Raises
 	}
-	return slices.ContainsFunc(exprs, func(e expr.Expr) bool {
-		return expr.Any(e, func(x expr.Expr) bool { call, ok := x.(expr.Call); return ok && call.Func == "fasti_nextval(oid)" })
-	})
+	return false
 }
 
 // defersErrors reports whether n has to return the rows before a failing row first, because its

@@ -45,7 +45,8 @@ func TestForwarding(t *testing.T) {
 	for name, n := range map[string]*fastitest.ClusterNode{"follower": c.Nodes[(manager+1)%3], "gateway": c.Nodes[3]} {
 		for _, test := range []func(forwarder){
 			forwarder.learnsToForward, forwarder.looksLikeOneSession, forwarder.obeysRoles, forwarder.keepsSessionState, forwarder.waitsAndCancels,
-			forwarder.lendsBlocks, forwarder.describesWhatItRuns, forwarder.executesPrepared,
+			forwarder.lendsBlocks, forwarder.describesWhatItRuns, forwarder.executesPrepared, forwarder.checksEarlierRows,
+			forwarder.notifiesInOrder, forwarder.sendsLateNotices, forwarder.computesAtHome, forwarder.keepsLabelsApart,
 		} {
 			t.Run(name, func(t *testing.T) {
 				test(forwarder{client{t, n.Connect(t)}, client{t, admin.Conn}, c.Nodes[manager]})
@@ -67,6 +68,10 @@ func TestForwarding(t *testing.T) {
 	if <-done == nil { // on a slow machine the origin is fenced meanwhile
 		require.Equal(t, "1", admin.run("SELECT count(*) FROM jobs WHERE token = 'frozen'"))
 	}
+
+	fastitest.AwaitValue(t, c.Nodes[3].DSN(), "SELECT 'up'", "up")
+	freesLocksOfFenced(admin, c.Nodes[3])
+	timesOutBesideSilentLeader(client{t, c.Nodes[(manager+1)%3].Connect(t)}, c.Nodes[manager], c.Nodes[(manager+2)%3])
 }
 
 // forwarder is a client whose node forwards, beside a superuser on the manager.

@@ -4,10 +4,12 @@
 package isolation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +18,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -42,6 +45,9 @@ const stallLimit = time.Minute
 // their end, or those that it names. The connections, tables and functions of a script are gone at its end.
 //
 // "deadlock b: UPDATE …" is a step that closes a cycle with all waiting connections; see closeCycle.
+//
+// "cancel b" cancels the statement for which b waits. "a: SELECT $1 \bind 3" is a prepared statement with integer
+// parameters. In "[[x~y]]", x is for Fasti and y for PostgreSQL.
 //
 // "levels" plays its steps under READ COMMITTED and under REPEATABLE READ.
 //
@@ -113,12 +119,23 @@ func (s *stage) player(name string) *player {
 	return p
 }
 
+var dialect = regexp.MustCompile(`\[\[(.*?)~(.*?)\]\]`)
+
 func (s *stage) play(step string) {
 	if names, ok := strings.CutPrefix(step, "settle"); ok {
 		s.settle(10*time.Second, strings.Fields(names)...)
 		return
 	}
-	name, sql, ok := strings.Cut(step, ": ")
+	if name, ok := strings.CutPrefix(step, "cancel "); ok {
+		s.player("watcher").run(s.t.Context(), fmt.Sprintf("SELECT pg_cancel_backend(%d)", s.players[name].conn.PID()))
+		s.settle(stallLimit, name)
+		return
+	}
+	choice := "$1"
+	if *postgresFlag {
+		choice = "$2"
+	}
+	name, sql, ok := strings.Cut(dialect.ReplaceAllString(step, choice), ": ")
 	require.True(s.t, ok, "no step: %q", step)
 	if name, ok := strings.CutPrefix(name, "deadlock "); ok {
 		s.closeCycle(name, sql)
@@ -234,6 +251,7 @@ func (s *stage) close() {
 	defer func() { _ = conn.Close(context.Background()) }()
 	results, err := conn.Exec(s.t.Context(), `
 		SELECT 'TABLE IF EXISTS ' || tablename FROM pg_tables WHERE schemaname = 'public'
+		UNION ALL SELECT 'SEQUENCE IF EXISTS ' || sequencename FROM pg_sequences WHERE schemaname = 'public'
 		UNION ALL SELECT 'ROUTINE ' || proname FROM pg_proc WHERE pronamespace = 'public'::regnamespace`).ReadAll()
 	require.NoError(s.t, err)
 	for _, row := range results[0].Rows {
@@ -242,10 +260,21 @@ func (s *stage) close() {
 	}
 }
 
+// send uses the extended protocol for a statement with \bind, and the simple one otherwise.
+func (p *player) send(ctx context.Context, sql string) ([]*pgconn.Result, error) {
+	sql, arguments, isBound := strings.Cut(sql, ` \bind`)
+	if !isBound {
+		return p.conn.Exec(ctx, sql).ReadAll()
+	}
+	values := bytes.Fields([]byte(arguments))
+	result := p.conn.ExecParams(ctx, sql, values, slices.Repeat([]uint32{pgtype.Int4OID}, len(values)), nil, nil).Read()
+	return []*pgconn.Result{result}, result.Err
+}
+
 // run returns the rows or the tag of each statement, and the error that ended them.
 func (p *player) run(ctx context.Context, sql string) string {
 	var parts []string
-	results, err := p.conn.Exec(ctx, sql).ReadAll()
+	results, err := p.send(ctx, sql)
 	for _, r := range results {
 		if r.Err != nil {
 			continue

@@ -24,6 +24,8 @@ type Tx struct {
 	inDoubt bool
 	// reserved is set during ApplyReserved.
 	reserved bool
+	// keepsVersions is set during ApplyComments.
+	keepsVersions bool
 	// isScoped is set by BeginIn, and database is then the stored ID of the database.
 	isScoped bool
 	database schema.ObjectID
@@ -125,6 +127,14 @@ func (t *Tx) ApplyReserved(ctx context.Context, change *schema.Change) error {
 	return err
 }
 
+// ApplyComments is Apply for a change of nothing but comments. Its tables keep their versions, so the
+// transactions that are writing them can still commit. The caller's locks must keep other changes of them away.
+func (t *Tx) ApplyComments(ctx context.Context, change *schema.Change) (*schema.Change, error) {
+	t.keepsVersions = true
+	defer func() { t.keepsVersions = false }()
+	return t.Apply(ctx, change)
+}
+
 func (t *Tx) apply(ctx context.Context, change *schema.Change) (*schema.Change, error) {
 	if change.At != schema.ByVersions && change.At != t.view.DefinitionsRev() {
 		return nil, ErrChanged
@@ -162,8 +172,9 @@ func (t *Tx) version(ctx context.Context, change, made *schema.Change) error {
 			return fmt.Errorf("table %d: %w", x.ID, ErrNoTable)
 		case old.Version != x.Version:
 			return fmt.Errorf("table %q: version %d, the change started from %d: %w", old.Name, old.Version, x.Version, ErrChanged)
+		case !t.keepsVersions:
+			x.Version++
 		}
-		x.Version++
 	}
 	var epoch schema.ObjectID
 	for _, o := range made.Objects {

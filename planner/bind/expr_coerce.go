@@ -50,6 +50,12 @@ func (b *Binder) coerceBase(e expr.Expr, to types.Type, ctx function.CastContext
 		}
 		return nil, false, nil // another enumeration, or an array of other rows
 	}
+	if from.ID == types.Void && ctx != function.Implicit && function.CanCast(to.ID, types.Text, function.Implicit) {
+		// As in PostgreSQL, void converts to the string types, through its empty text.
+		text := types.Of(types.Text)
+		whens := []expr.When{{Cond: expr.IsNull{X: e, Not: true}, Then: expr.Const{Value: vector.StringDatum(""), T: text}}}
+		return b.coerceBase(expr.Case{Whens: whens, Else: expr.Const{Value: vector.NullDatum, T: text}, T: text}, to, ctx, pos)
+	}
 	if from.ID != to.ID {
 		if sameBytes(from.ID, to.ID) && ctx != function.Explicit && to.Mod < 0 {
 			return e, true, nil

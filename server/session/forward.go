@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/session/statement"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
@@ -130,12 +131,13 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 	if guess.wasShort.Load() && !f.Plan.Writes && f.Plan.Locks == "" {
 		ctx = wire.Brief(ctx) // for the parts that other nodes run
 	}
+	uses := s.runner.RelationUses()
 	err := s.query(ctx, p, limit, last, w)
 	isShort := err == nil && s.isShort()
 	if guess.wasShort.Load() != isShort { // all cores read it
 		guess.wasShort.Store(isShort)
 	}
-	if isShort && guess.credit.Load() <= 0 {
+	if isShort && guess.credit.Load() <= 0 && s.runner.RelationUses() != uses {
 		guess.noteShort()
 	}
 	return err
@@ -178,7 +180,8 @@ func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardabl
 		return err
 	}
 	in := wire.NewReader(reply)
-	if guess.note(readVerdict(in)); !in.Bool() {
+	v := readVerdict(in)
+	if guess.note(v); !in.Bool() {
 		// Whoever has locked a table meanwhile may have reset its sequence.
 		r.Sequences.ImportSpent(in, func() bool { return r.Engine.DB.StrongLocks() == strongLocks })
 		return txn.ErrNotForwarded
@@ -188,6 +191,10 @@ func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardabl
 	if w.Replay(result); err == nil {
 		// After autocommit, this session's own transaction is empty. It ends too, even if the statement has been cancelled meanwhile.
 		err = r.Tx.CommitIfLast(ctx, last)
+	}
+	// The worker has published the notifications of its commit, and a session has its own before ReadyForQuery.
+	if err == nil && job.Txn == nil && v.hasWritten && (f.Plan.Routines || f.Plan.Procedure != nil || f.Plan.Effect == expr.Acts) {
+		r.Notifications.CatchUp()
 	}
 	if err == nil {
 		r.SendNotices()

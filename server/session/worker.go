@@ -27,10 +27,13 @@ var errOtherCatalog = errors.New("session: the origin has planned the statement 
 // worker is a session that runs forwarded statements.
 type worker struct {
 	*Session
-	identity string
-	replies  *pgwire.Writer
+	// identity is that of its last origin, and key the result of statement.WorkerKey for that.
+	identity, key string
+	replies       *pgwire.Writer
 	// attempts counts those of the running statement.
 	attempts int
+	// relationUses is that of its Runner before the running statement.
+	relationUses uint64
 }
 
 // workers has a node's idle workers. It is safe for concurrent use.
@@ -59,19 +62,33 @@ func (e *Engine) ServeForwarded(rows *op.RowCounts, onRun func()) (stop func()) 
 	}
 }
 
-// take returns a worker for an identity. The one that was used last is the most likely to be in the processor's cache.
-func (ws *workers) take(identity []byte) (_ *worker, err error) {
+// takeIdle returns an idle worker that suits, or nil. The one that was used last is the most likely to be in the processor's cache.
+func (ws *workers) takeIdle(suits func(*worker) bool) *worker {
 	ws.mu.Lock()
+	defer ws.mu.Unlock()
 	for i, w := range slices.Backward(ws.idle) {
-		if w.identity == string(identity) {
+		if suits(w) {
 			ws.idle = slices.Delete(ws.idle, i, i+1)
-			ws.mu.Unlock()
-			return w, nil
+			return w
 		}
 	}
-	ws.mu.Unlock()
+	return nil
+}
+
+// take returns a worker for an identity.
+func (ws *workers) take(identity []byte) (_ *worker, err error) {
+	if w := ws.takeIdle(func(w *worker) bool { return w.identity == string(identity) }); w != nil {
+		return w, nil
+	}
+	// Sessions that each have their own name or tenant in a setting can share the workers' plans.
+	key := statement.WorkerKey(&ws.engine.Engine, identity)
+	if w := ws.takeIdle(func(w *worker) bool { return w.key == key }); w != nil {
+		w.identity = string(identity)
+		w.runner.Worker.Relabel(identity)
+		return w, nil
+	}
 	s := &Session{portals: map[string]*portal{}, isWorker: true}
-	w := &worker{Session: s, identity: string(identity), replies: pgwire.NewRecording(s.Encoding)}
+	w := &worker{Session: s, identity: string(identity), key: key, replies: pgwire.NewRecording(s.Encoding)}
 	if s.runner, err = statement.NewWorker(&ws.engine.Engine, sessionHost{s}, identity, w.replies, ws.rows); err != nil {
 		return nil, err
 	}
@@ -115,6 +132,7 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 	r, p := w.runner, new(portal)
 	ctx = admission.WithTask(ctx, r.Backend.Task)
 	nodeWaits := r.Backend.Task.NodeWaits()
+	w.relationUses = r.RelationUses()
 	reply := func(v verdict, hasRun bool, failure *sqlerr.Error) {
 		out := wire.Writer{B: make([]byte, 0, 96+len(w.replies.Recorded()))}
 		v.write(&out)
@@ -181,7 +199,7 @@ func (w *worker) judge(nodeWaits int64) (v verdict) {
 	if !r.Engine.DB.Leads(schema.SystemGroup) {
 		hasFetched = w.attempts > 1 && !v.hasWritten
 	}
-	if hasFetched || !w.isShort() || v.elsewhere != schema.SystemGroup {
+	if hasFetched || !w.isShort() || v.elsewhere != schema.SystemGroup || r.RelationUses() == w.relationUses {
 		v.kind = verdictMiss
 	}
 	return v

@@ -50,10 +50,8 @@ func (tx *Transaction) Control(ctx context.Context, stmt ast.Stmt) (tag string, 
 		if len(tx.points) == savepointsMax {
 			return "", sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a transaction holds at most %d savepoints", savepointsMax)
 		}
-		t, err := tx.TxnAtSnapshot(ctx)
-		if err != nil {
-			return "", err
-		}
+		// A savepoint takes no snapshot. Otherwise a LOCK TABLE after it would come too late to protect one.
+		t := tx.Txn()
 		// With a catalog transaction, the savepoint has a point to which later DDL can be rewound.
 		tx.CatalogTx()
 		p := tx.newSavepoint()

@@ -22,6 +22,9 @@ import (
 // removed at the next start.
 const EndTimeout = time.Minute
 
+// commentTag is the command tag of every kind of COMMENT ON.
+const commentTag = "COMMENT"
+
 // View is the catalog as the session sees it: what is committed, and what its transaction
 // has changed.
 func (tx *Transaction) View() *catalog.View {
@@ -137,6 +140,10 @@ func (tx *Transaction) lockForDDL(ctx context.Context, st *Statement, plan *Plan
 				return err
 			}
 		}
+		// Writers can go on beside a new comment, because it leaves the table's version alone.
+		if plan.Tag == commentTag {
+			return t.LockTable(ctx, id, tablelock.ShareUpdateExclusive, true)
+		}
 		if tx.frame.isValidated && !t.HasWritten(id) {
 			tx.validated = append(tx.validated, id)
 			return t.LockTable(ctx, id, tablelock.ShareUpdateExclusive, true)
@@ -181,7 +188,11 @@ func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Chang
 		return nil, err
 	}
 	endings := r.Tx.endingsAfter(ctx, c, d.tag)
-	made, err := r.Tx.catalog.Apply(ctx, c)
+	apply := r.Tx.catalog.Apply
+	if d.tag == commentTag {
+		apply = r.Tx.catalog.ApplyComments
+	}
+	made, err := apply(ctx, c)
 	if err == nil {
 		r.Tx.endings = endings
 		err = r.memory.chargeChange(&r.Tx.txState, made, before.View, r.Engine.Catalog.View())

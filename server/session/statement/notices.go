@@ -74,15 +74,21 @@ func (rs routineSession) Notice(n *sqlerr.Error) {
 	}
 }
 
-// flushNotices sends the waiting notices in the middle of a statement.
+// maxPiledNotices bounds a worker's replies when it adds notices to them, in bytes.
+const maxPiledNotices = 1 << 20
+
+// flushNotices sends the waiting notices in the middle of a statement. A worker adds them to its answer instead.
 func (r *Runner) flushNotices() {
-	if len(r.notices) > 0 && r.Worker.NeedOrigin() != nil { // a worker could only pile them up
-		r.notices = r.notices[:0]
+	if r.replies == nil || len(r.notices) == 0 {
+		return
 	}
-	if r.replies != nil && len(r.notices) > 0 {
-		r.SendNotices()
+	r.SendNotices()
+	r.flushed = r.Engine.Clock()
+	switch {
+	case !r.Worker.isWorker:
 		r.replies.Flush()
-		r.flushed = r.Engine.Clock()
+	case r.replies.Mark() > maxPiledNotices:
+		_ = r.Worker.NeedOrigin() // which cancels the statement
 	}
 }
 

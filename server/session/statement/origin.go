@@ -4,12 +4,14 @@ import (
 	"context"
 	"math"
 	"net/netip"
+	"slices"
 
 	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -58,6 +60,10 @@ func (fw *Forwarder) Plan(st *Statement, params []vector.Datum) (f Forwardable, 
 	if err != nil || p == nil || p.DDL || p.Calls || p.AsOf != nil {
 		return f, false
 	}
+	// A function may run SET CONSTRAINTS, which has to find the checks that earlier statements have deferred.
+	if (p.Routines || p.Procedure != nil) && (r.Tx.foreign.IsDeferring() || r.Tx.triggers.IsDeferring()) {
+		return f, false
+	}
 	// The worker reads the literals now, and they must mean what they did when the statement was prepared.
 	if !st.at.IsZero() && (st.at.Before(r.Tx.start) && !p.isTimeless || !readsAlike(st.literals, r.ValuesNow())) {
 		return f, false
@@ -83,6 +89,11 @@ func (fw *Forwarder) mayLend() bool {
 		return false
 	}
 	return r.Tx.Txn().Loans.MayLend()
+}
+
+// usesRelations reports whether a plan itself uses a table, a view or a sequence. Its other accesses are to functions.
+func (p *Plan) usesRelations() bool {
+	return slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return a.Need != schema.Execute })
 }
 
 func (p *Plan) mayWrite() bool { return p.Writes || p.Routines || p.Procedure != nil }
@@ -151,6 +162,9 @@ func (fw *Forwarder) ReadEffects(in *wire.Reader) error {
 	r := fw.runner
 	r.Tx.ran = int(in.UintMax(math.MaxInt32))
 	r.Tx.wrote, r.Tx.usesSequence = in.Bool() || r.Tx.wrote, in.Bool() || r.Tx.usesSequence
-	r.Tx.forgetIdleWriter()
 	return r.Notifications.Import(in)
 }
+
+// RelationUses returns a number that grows whenever the session runs a plan that uses a table or a sequence. A
+// statement that leaves it alone needs no leader, so a worker would only take the work from the client's node.
+func (r *Runner) RelationUses() uint64 { return r.relationUses }

@@ -108,6 +108,9 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 	if err := r.checkPlan(whenPlanned, req.Origin, p); err != nil {
 		return nil, err
 	}
+	if p.usesRelations() {
+		r.relationUses++
+	}
 	var how Opening
 	if to.Accept != nil {
 		if how, err = to.Accept(p); err != nil {
@@ -129,9 +132,6 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 	}
 	if err := r.validateForeignKeys(ctx, p); err != nil {
 		return nil, err
-	}
-	if p.Writes && req.Origin == FromClient && !r.Routines.InCall() {
-		r.Tx.forgetIdleWriter()
 	}
 	return p, nil
 }

@@ -82,6 +82,8 @@ type Runner struct {
 	kind uint64
 	// isCommitted says that the client's statement has ended a transaction, so that it cannot be repeated.
 	isCommitted bool
+	// relationUses counts the plans that have used a table or a sequence, also inside functions.
+	relationUses uint64
 	// several says that the running statement is one of several in a query string or a function. They
 	// make what PostgreSQL calls an implicit transaction block.
 	several bool
@@ -229,6 +231,7 @@ func (r *Runner) EnterStatement(text string, fingerprint uint64, isLast bool, to
 
 // LeaveStatement ends a statement of the client, and sends its remaining notices.
 func (r *Runner) LeaveStatement() {
+	r.Tx.forgetIdleWriter()
 	r.Tx.watchTransactionTime()
 	r.Slots.Confirm()
 	r.SendNotices()

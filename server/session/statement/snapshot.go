@@ -75,10 +75,10 @@ func (tx *Transaction) listedNumber() uint64 {
 	return 0
 }
 
-// forgetIdleWriter follows a client's statement that might have written. If the transaction has still neither written nor
+// forgetIdleWriter follows each statement of the client. If the transaction has still neither written nor
 // taken a value of a sequence, it must not hold xmin back: a worker may stay in it for long after an empty poll.
 func (tx *Transaction) forgetIdleWriter() {
-	if tx.alone || tx.usesSequence || tx.catalog != nil || tx.txn == nil || tx.txn.HasWrites() {
+	if tx.alone || tx.usesSequence || tx.catalog != nil && !tx.catalog.Idle() || tx.txn == nil || tx.txn.HasWrites() {
 		return
 	}
 	tx.xids.mu.Lock()

@@ -120,7 +120,7 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 // FOR UPDATE do so here too. Otherwise all writers would queue behind them for as long as a worker holds its job.
 func changeMode(stmt ast.Stmt) tablelock.Mode {
 	switch stmt := stmt.(type) {
-	case *ast.CreateTrigger, *ast.CreateIndex, *ast.Comment, *ast.Grant, *ast.Statistics:
+	case *ast.CreateTrigger, *ast.CreateIndex, *ast.Grant, *ast.Statistics:
 		return tablelock.Redefine
 	case *ast.CreateTable: // it changes the tables that its foreign keys refer to
 		if stmt.PartitionOf == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
@@ -20,7 +21,7 @@ import (
 )
 
 // A worker is a Runner that runs the statements of other nodes' sessions, their origins. It serves all sessions with one
-// identity: the same database, roles and settings. It keeps nothing of a statement but plans. What the statement needs
+// identity: the same database, roles and settings, apart from labels. It keeps nothing of a statement but plans. What the statement needs
 // or leaves travels with it, or else it ends with txn.ErrNeedsOrigin, and its origin runs it.
 
 // Worker is the part of a Runner that stands for an origin. It owns the state of the present visit, and is idle
@@ -55,6 +56,27 @@ func NewWorker(e *Engine, h Host, identity []byte, to *pgwire.Writer, rows *op.R
 	}
 	return r, nil
 }
+
+// WorkerKey returns a text that is equal for two identities if they differ only in labels; see settings.Registry.CopyWithoutLabels.
+func WorkerKey(e *Engine, identity []byte) string {
+	in := settingsIn(identity)
+	key := wire.Writer{B: slices.Clone(identity[:len(identity)-len(settingsIn(identity).Rest())])}
+	e.Settings.CopyWithoutLabels(&key, in)
+	return string(key.B)
+}
+
+// settingsIn returns a reader of the settings in an identity. They follow the database and three roles.
+func settingsIn(identity []byte) *wire.Reader {
+	in := wire.NewReader(identity)
+	for range 4 {
+		in.Bytes()
+		in.Uint()
+	}
+	return in
+}
+
+// Relabel makes an idle worker serve another identity that has the same WorkerKey. It keeps its plans.
+func (wk *Worker) Relabel(identity []byte) { wk.runner.Vars.Relabel(settingsIn(identity)) }
 
 // visit is a worker's state during one statement.
 type visit struct {
