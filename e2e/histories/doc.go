@@ -26,6 +26,10 @@
 // The tests in heads_test.go need no PostgreSQL either. They compare queries for some series, which read
 // heads (kv/scan/head), with plain scans and with a model of the acknowledged writes.
 //
+// TestLockStep lets two or three sessions run a generated program on PostgreSQL 18 and on Fasti, and compares what
+// clients see after each step, including who waits (lockstep_*.go, with the grammar of nested.go). The list in
+// lockstep_accepted_test.go has the differences that the manual describes.
+//
 // Each history has its own schemas and roles, so a batch of histories can share a server. The batch
 // ends with the backup and the dump of package roundtrip.
 //

@@ -1,0 +1,356 @@
+package histories
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/internal/gotest"
+)
+
+// This file says in which ways Fasti may differ from PostgreSQL in TestLockStep.
+
+// acceptedDifference is a difference from PostgreSQL that the manual describes.
+type acceptedDifference struct {
+	// page is a file of docs, and sentence is quoted from it.
+	page, sentence string
+	// goesOn means that both servers still have the same state, so the rest of the program can be compared.
+	goesOn  bool
+	applies func(l *lockStep, d *divergence) bool
+}
+
+// acceptedDifferences is the only list of its kind. A wrong result never belongs here: each entry must
+// describe an outcome that is right by the isolation level, or a refusal after which the client retries.
+var acceptedDifferences = []acceptedDifference{
+	{
+		page: "transactions.md", sentence: "A transaction gets an ID only by asking for one.", goesOn: true,
+		// PostgreSQL gives one to a transaction that only locks rows, or changes the catalog.
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.aspect == "xmin" && d.got() == "(free)" && !slices.ContainsFunc(sessionNames, d.hasWritten)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "So does a transaction that has taken a value of a sequence for a row", goesOn: true,
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.aspect == "xmin" && d.got() == "(held)" && d.isInAnyTransaction(`val\(|counted|tickets`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "Plain reads take no table lock",
+		applies: func(_ *lockStep, d *divergence) bool {
+			cause := d.postgres[len(d.steps)-1]["cause "+d.session()]
+			return d.want() == waits && onlyForReaders.MatchString(cause) ||
+				d.want() == "ERROR 55P03" && d.got() == "LOCK TABLE" && d.isAbout(`ACCESS EXCLUSIVE`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "An `UPDATE` that moves a row to another slice waits for `FOR KEY SHARE` locks on it.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			isStronger := d.aspect == "strengths jobs" || d.got() == waits
+			return isStronger && strings.Contains(d.schema[1], "slice") && d.isInAnyTransaction(`SET ts =`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "A cursor `FOR UPDATE` locks each row when it is fetched, or all at `DECLARE` for some joins and subqueries.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.isAboutLocks() && d.isAbout(`^DECLARE.*\(SELECT.* FOR (UPDATE|NO|SHARE|KEY)`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "If a row has changed under `READ COMMITTED`, the cursor continues at a new snapshot.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) == "" && d.isAbout(`^FETCH`) && d.isInTransaction(d.session(), `^DECLARE.* FOR (UPDATE|NO|SHARE|KEY)`) && d.hasOverlappedCommit()
+		},
+	},
+	{
+		page: "transactions.md", sentence: "`SKIP LOCKED` also skips rows that have changed since the statement began.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.want() == "ERROR 40001" && d.isInTransaction(d.session(), `SKIP LOCKED`) && d.isAbout(`SKIP LOCKED|^FETCH`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "The plan decides for which rows a subquery in a condition or a value runs, and so which rows its own `FOR UPDATE` locks.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			marker := regexp.QuoteMeta(innerLockMark)
+			return d.isAboutLocks() && (d.isAbout(marker) || d.isAbout(`^FETCH`) && d.isInTransaction(d.session(), `^DECLARE.*`+marker))
+		},
+	},
+	{
+		page: "transactions.md", sentence: "Its `COMMIT` fails with 40001 if a transaction of any level has changed what it has read.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) == "SERIALIZABLE" && d.isAbout(`^COMMIT`) && d.got() == "ERROR 40001" && d.hasOverlappedCommit()
+		},
+	},
+	{
+		page: "transactions.md", sentence: "A transaction with DDL locks the tables that it has read in `SHARE` mode when it commits.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) == "SERIALIZABLE" && d.isAbout(`^COMMIT`) && (d.got() == waits || d.got() == "ERROR 40001") &&
+				d.isInTransaction(d.session(), `^(ALTER|CREATE|COMMENT|TRUNCATE)`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "Its DDL fails with 40001 if another transaction has written the table since.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) != "" && d.isAbout(`^(ALTER TABLE|CREATE INDEX|TRUNCATE)`) && d.got() == "ERROR 40001" && d.hasOverlappedCommit()
+		},
+	},
+	{
+		page: "transactions.md", sentence: "An open cursor or a deferred check of the same transaction prevents less DDL than in PostgreSQL.",
+		applies: func(_ *lockStep, d *divergence) bool { return d.want() == "ERROR 55006" },
+	},
+	{
+		page: "transactions.md", sentence: "Its result is as if it had begun after the wait.",
+		applies: func(l *lockStep, d *divergence) bool {
+			return d.released() != "" && d.level(d.released()) == "" && l.isAsAfterWait(d)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "It keeps the locks that it has taken, even that of a row which is gone.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			isStronger := d.kind() == "locks" || d.kind() == "strengths" || d.got() == waits || d.got() == "ERROR 55P03"
+			return isStronger && slices.ContainsFunc(sessionNames, d.hasWaited)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "A row that has changed since the snapshot fails a statement only after the wait for its lock.",
+		applies: func(_ *lockStep, d *divergence) bool { return d.want() == "ERROR 40001" && d.got() == waits },
+	},
+	{
+		page: "transactions.md", sentence: "A statement that waits for a table lock takes its snapshot after the wait",
+		applies: func(l *lockStep, d *divergence) bool {
+			name := d.released()
+			return name != "" && forTable.MatchString(d.postgres[d.began(name)]["cause "+name]) && l.isAsAfterWait(d)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "A statement that is bound to fail may do so without waiting for another transaction",
+		applies: (*lockStep).isBoundToFail,
+	},
+	{
+		page: "transactions.md", sentence: "An `UPDATE` that leaves the values of a key alone never takes the locks for a change of that key.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			features := strings.Join(d.features, " ")
+			if d.kind() == "strengths" && strings.Contains(features, "TRIGGER stamp") && d.isAbout(`SET (id|q|u) =`) {
+				return len(d.got()) > len(d.want())
+			}
+			// PostgreSQL checks the foreign keys of a row again if the same transaction has written it before.
+			isWeaker := strings.HasSuffix(d.aspect, " marks") && d.isAboutLocks() || isStopped.MatchString(d.want()) || d.want() == "ERROR 23503"
+			return isWeaker && strings.Contains(features, "FOREIGN KEY") && d.updatesOwnRow()
+		},
+	},
+}
+
+// excuse returns why a difference is no failure, or "", and whether the program can go on.
+func (l *lockStep) excuse(d *divergence) (reason string, goesOn bool) {
+	if isInternal(d.got()) {
+		return "", false
+	}
+	for _, accepted := range acceptedDifferences {
+		if accepted.applies(l, d) {
+			return accepted.sentence, accepted.goesOn
+		}
+	}
+	if l.isAsWithOtherPlan(d) {
+		return "PostgreSQL does the same with another plan.", false
+	}
+	return "", false
+}
+
+// otherPlans are settings under which PostgreSQL visits rows in another order, or runs a subquery at another time.
+var otherPlans = []map[string]string{
+	{"enable_seqscan": "off", "enable_bitmapscan": "off", "plan_cache_mode": "force_generic_plan"},
+	{"enable_nestloop": "off", "enable_indexscan": "off", "enable_bitmapscan": "off"},
+	{"enable_hashjoin": "off", "enable_mergejoin": "off", "enable_material": "off", "enable_seqscan": "off"},
+	{"enable_nestloop": "off", "enable_mergejoin": "off"},
+}
+
+// isAsWithOtherPlan reports whether PostgreSQL shows what Fasti has shown, once it chooses other plans.
+func (l *lockStep) isAsWithOtherPlan(d *divergence) bool {
+	return slices.ContainsFunc(otherPlans, func(settings map[string]string) bool {
+		_, seen := l.postgres.direct(d.program, settings)
+		return len(seen) >= len(d.steps) && seen[len(d.steps)-1][d.aspect] == d.got()
+	})
+}
+
+// isAsAfterWait reports whether the last step has released a statement, and PostgreSQL shows what Fasti has
+// shown if that statement is sent only now.
+func (l *lockStep) isAsAfterWait(d *divergence) bool {
+	name := d.released()
+	p, i := d.program, d.began(name)
+	p.steps = append(slices.Delete(slices.Clone(p.steps), i, i+1), p.steps[i])
+	_, seen := l.postgres.direct(p, nil)
+	return seen[len(seen)-1][d.aspect] == d.got()
+}
+
+// isBoundToFail reports whether Fasti has answered with an error where PostgreSQL waits, and PostgreSQL gives the
+// same answer after the wait, whether the other sessions commit or roll back.
+func (l *lockStep) isBoundToFail(d *divergence) bool {
+	if d.want() != waits || !strings.Contains(d.got()+d.fasti[len(d.fasti)-1]["notices "+d.session()], "ERROR") {
+		return false
+	}
+	return !slices.ContainsFunc([]string{"COMMIT", "ROLLBACK"}, func(end string) bool {
+		p := d.program
+		p.steps = slices.Clone(p.steps)
+		for _, name := range sessionNames {
+			if name != d.session() {
+				p.steps = append(p.steps, step{session: name, sql: end})
+			}
+		}
+		_, seen := l.postgres.direct(p, nil)
+		return !slices.ContainsFunc(seen[min(len(seen), len(d.steps)):], func(o observation) bool { return o[d.aspect] == d.got() })
+	})
+}
+
+// updatesOwnRow reports whether the transaction of the session that differs has updated jobs after another write of it.
+func (d *divergence) updatesOwnRow() bool {
+	var sql string
+	for _, i := range d.transaction(d.session()) {
+		sql += d.steps[i].sql + " && "
+	}
+	return secondWrite.MatchString(sql)
+}
+
+// session returns the session that the aspect is about. For other aspects, that is the last one to act.
+func (d *divergence) session() string {
+	if _, name, _ := strings.Cut(d.aspect, " "); slices.Contains(sessionNames, name) {
+		return name
+	}
+	if name := d.released(); name != "" {
+		return name
+	}
+	return d.steps[len(d.steps)-1].session
+}
+
+// released returns the session that waited before the last step, or "".
+func (d *divergence) released() string {
+	for _, name := range sessionNames {
+		if n := len(d.steps); n > 1 && d.postgres[n-2]["answer "+name] == waits {
+			return name
+		}
+	}
+	return ""
+}
+
+// began returns the index of a session's last statement, or -1.
+func (d *divergence) began(session string) int {
+	for i, s := range slices.Backward(d.steps) {
+		if s.session == session && s.form != asCancel {
+			return i
+		}
+	}
+	return -1
+}
+
+// statement returns a session's last statement.
+func (d *divergence) statement(session string) step {
+	if i := d.began(session); i >= 0 {
+		return d.steps[i]
+	}
+	return step{}
+}
+
+// transaction returns the indexes of the steps in the transaction of a session's last statement.
+func (d *divergence) transaction(session string) (indexes []int) {
+	for i, s := range d.steps[:d.began(session)+1] {
+		if i > 0 && d.postgres[i-1]["status "+session] == "I" {
+			indexes = nil
+		}
+		if s.session == session && s.form != asCancel {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// level returns the isolation level of that transaction, or "" for READ COMMITTED.
+func (d *divergence) level(session string) string {
+	indexes := d.transaction(session)
+	if len(indexes) == 0 {
+		return ""
+	}
+	_, level, _ := strings.Cut(d.steps[indexes[0]].sql, "ISOLATION LEVEL ")
+	return level
+}
+
+// isAbout reports whether the statement of the session that differs matches a pattern.
+func (d *divergence) isAbout(pattern string) bool {
+	return regexp.MustCompile(pattern).MatchString(d.statement(d.session()).sql)
+}
+
+// isInTransaction reports whether any statement in a session's last transaction matches a pattern.
+func (d *divergence) isInTransaction(session, pattern string) bool {
+	form := regexp.MustCompile(pattern)
+	return slices.ContainsFunc(d.transaction(session), func(i int) bool { return form.MatchString(d.steps[i].sql) })
+}
+
+func (d *divergence) isInAnyTransaction(pattern string) bool {
+	return slices.ContainsFunc(sessionNames, func(name string) bool { return d.isInTransaction(name, pattern) })
+}
+
+// isAboutLocks reports whether the servers differ in the row locks that they have taken, or have failed to take.
+func (d *divergence) isAboutLocks() bool {
+	return d.kind() == "locks" || d.kind() == "strengths" || d.kind() == "answer" && (isStopped.MatchString(d.got()) || isStopped.MatchString(d.want()))
+}
+
+// hasOverlappedCommit reports whether a session that writes has ended a transaction during that of the session that differs.
+func (d *divergence) hasOverlappedCommit() bool {
+	seen := d.postgres[d.transaction(d.session())[0]:]
+	for _, name := range sessionNames {
+		hasEnded := slices.ContainsFunc(seen, func(o observation) bool { return o["status "+name] == "I" })
+		if name != d.session() && hasEnded && slices.ContainsFunc(d.steps, func(s step) bool { return s.session == name && writesRows.MatchString(s.sql) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasWaited reports whether a session's transaction is under READ COMMITTED and open, and has got a row after a wait.
+func (d *divergence) hasWaited(session string) (hasWaited bool) {
+	isWaiting := false
+	for _, o := range d.fasti {
+		if status := o["status "+session]; status != "" {
+			hasWaited, isWaiting = status != "I" && (hasWaited || isWaiting), false
+		}
+		isWaiting = isWaiting || o["answer "+session] == waits
+	}
+	return hasWaited && d.level(session) == ""
+}
+
+// hasWritten reports whether a session's answers prove that its open transaction has changed rows.
+func (d *divergence) hasWritten(session string) (hasWritten bool) {
+	for _, o := range d.fasti {
+		answer, status := o["answer "+session], o["status "+session]
+		if status != "" {
+			hasWritten = status == "T" && answer != "ROLLBACK" && (hasWritten || changedRows.MatchString(answer))
+		}
+	}
+	return hasWritten
+}
+
+var (
+	writesRows  = regexp.MustCompile(`INSERT INTO|DELETE FROM|MERGE INTO|UPDATE \w+ (t1 )?SET`)
+	changedRows = regexp.MustCompile(`(INSERT 0|UPDATE|DELETE|MERGE) [1-9]`)
+	// onlyForReaders matches a result of causeQuery if the waiter or all others only read.
+	onlyForReaders = regexp.MustCompile(`^\(AccessShareLock,|^(\(\w+,AccessShareLock\) ?)+$`)
+	// isStopped matches the answer of a statement that has not got a row lock.
+	isStopped = regexp.MustCompile(`^waits$|ERROR (55P03|40001)$`)
+	// forTable matches a result of causeQuery if the process waits for a table, and not for a row.
+	forTable    = regexp.MustCompile(`^\(\w+,\w+Lock\)`)
+	secondWrite = regexp.MustCompile(`(INTO|UPDATE) jobs.* && .*(UPDATE jobs|INTO jobs[^&]* UPDATE SET)`)
+	endsFailure = regexp.MustCompile(`^(COMMIT|ROLLBACK)`)
+)
+
+// TestAcceptedDifferencesAreInTheManual looks for each entry's sentence on its page, whatever the line breaks.
+func TestAcceptedDifferencesAreInTheManual(t *testing.T) {
+	for _, accepted := range acceptedDifferences {
+		page, err := os.ReadFile(filepath.Join(gotest.Root, "docs", accepted.page))
+		require.NoError(t, err)
+		isThere := strings.Contains(strings.Join(strings.Fields(string(page)), " "), accepted.sentence)
+		require.True(t, isThere, "%s lacks: %s", accepted.page, accepted.sentence)
+	}
+}
