@@ -48,7 +48,7 @@ clean: ## remove bin/ and dist/, but no data
 
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = sql-gateway lint race-packages test test-slow test-console test-binary test-race test-rest test-race-sessions test-oracle sql-histories hidden-rows promql mutants rollback lift previous regressions test-arm64 vet-darwin
+CHECKS = explore sql-gateway lint race-packages test test-slow test-console test-binary test-race test-rest test-race-sessions test-oracle sql-histories hidden-rows promql mutants rollback lift previous regressions test-arm64 vet-darwin
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
 $(CHECKS): export GOGC = 400

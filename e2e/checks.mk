@@ -12,6 +12,12 @@ ONLY     ?=
 
 ##@ Longer tests
 
+.PHONY: explore
+MINUTES ?= 10
+# Without SEED, the clock chooses the first seed. Without NODES, each generator runs on one node and on three.
+explore: deps test-binary ## for MINUTES, fresh generated programs beside PostgreSQL 18, beside plain plans, and against the models; ONLY selects tests
+	@GO=$(GO) ONLY='$(ONLY)' bash e2e/explore.sh $(if $(filter file,$(origin SEED)),$(shell date +%s)000,$(SEED)) $(MINUTES) $(if $(filter file,$(origin NODES)),1 3,$(NODES))
+
 # Without a limit, the fuzzer can spend all of FUZZTIME on shortening its first new input.
 fuzz: ## each fuzz target for FUZZTIME
 	@for p in $$($(GO) list $(PKG)); do \
@@ -74,12 +80,15 @@ ABSENCE ?= 1m
 large-data: ## three nodes with SCALE times 3 GB are upgraded from OLD_BINARY, restarted, backed up and replaced: a queue hardly pauses
 	$(GO) test ./e2e/cluster -run TestLargeDatabase -large $(SCALE) -large-old '$(abspath $(OLD_BINARY))' -large-absence $(ABSENCE) -count 1 -v -timeout 6h
 
-# The previous release is built from the history, with the flags of the tests so that its dependencies are cached.
+# An earlier release is built from the history, with the flags of the tests so that its dependencies are cached.
+# Its binary never changes, so all checkouts share it in the user's cache.
+RELEASES = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/fasti/$(shell $(GO) env GOVERSION)
 .PHONY: rollback
 bin/fasti-%:
-	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -x -C $@.src
-	$(GO) build -C $@.src -buildvcs=false -o '$(abspath $@)' ./cmd/fasti
-	rm -rf $@.src
+	@if [ ! -x '$(RELEASES)/$(@F)' ]; then \
+	  rm -rf $@.src && mkdir -p $@.src '$(RELEASES)' && git archive $* | tar -x -C $@.src && \
+	  $(GO) build -C $@.src -buildvcs=false -o '$(abspath $@.built)' ./cmd/fasti && mv $@.built '$(RELEASES)/$(@F)' && rm -rf $@.src; fi
+	@mkdir -p bin && cp '$(RELEASES)/$(@F)' $@
 
 .PHONY: previous regressions
 previous: test-binary ## the examples in the manual of the previous release still give their output; needs psql

@@ -30,6 +30,10 @@
 // clients see after each step, including who waits (lockstep_*.go, with the grammar of nested.go). The list in
 // lockstep_accepted_test.go has the differences that the manual describes.
 //
+// TestOptimizations compares Fasti with itself: a second server runs the same statements with all optimizations
+// off, and a difference names the one at fault. TestNestedWork bounds the rows that nested statements examine by
+// those of PostgreSQL 18. make explore runs both with fresh seeds.
+//
 // Each history has its own schemas and roles, so a batch of histories can share a server. The batch
 // ends with the backup and the dump of package roundtrip.
 //
