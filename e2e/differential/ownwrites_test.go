@@ -40,12 +40,12 @@ func TestPoppingSeesAllRows(t *testing.T) {
 				b.both(push)
 			case i%41 == 0:
 				other.both(push)
-			case i%3 == 0: // a producer's rows in the middle make the transaction watch the keys that others write
-				other.both(fmt.Sprintf("INSERT INTO q VALUES (%d)", 750_000+i))
 			case i%100 == 20:
 				b.both("SAVEPOINT s")
 			case i%100 == 70:
 				b.both("ROLLBACK TO s; RELEASE s")
+			case i%3 == 0: // a producer's rows in the middle make the transaction watch the keys that others write
+				other.both(fmt.Sprintf("INSERT INTO q VALUES (%d)", 750_000+i))
 			}
 		}
 		// Without an order, the rows differ from PostgreSQL's until all are gone.

@@ -155,12 +155,12 @@ func isCorrelated(n logical.Node, bound []int) (is bool) {
 	return is || slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return isCorrelated(in, bound) })
 }
 
-// scanOfStored plans the scan of a stored subquery. It has the figures of the subquery's own plan.
+// scanOfStored plans the scan of a stored subquery. Every plan runs the subquery once, so only reading its rows counts.
 func (c *chooser) scanOfStored(n *logical.CTEScan, q *storedQuery) plan {
 	if q.plan.node == nil {
 		q.plan = c.whole(q.subquery)
 	}
-	return plan{node: n, cost: q.plan.cost, rows: q.plan.rows}
+	return plan{node: n, cost: c.rows(n) * packedRowCost, rows: q.plan.rows}
 }
 
 // placeSubqueries completes a chosen plan. A stored subquery that the plan reads only once returns to its place.
