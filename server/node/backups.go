@@ -223,6 +223,6 @@ func (w backupWorker) connect(ctx context.Context) (*pgconn.PgConn, error) {
 		"transaction_timeout": "0", "max_query_memory": "1GB", "work_mem": "256MB", "temp_file_limit": "-1",
 	}
 	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
-	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return dialBackground(w.c.wire, user) }
+	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return dialBackground(w.c.wire, user), nil }
 	return pgconn.ConnectConfig(ctx, config)
 }

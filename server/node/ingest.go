@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/server/http/ingest"
 	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/protocol/socket"
 	"github.com/dejaq/fasti/server/session"
 )
 
@@ -72,10 +73,7 @@ func (d ingestDatabase) RunDirect(ctx context.Context, st pgwire.Startup, use fu
 }
 
 func (d ingestDatabase) Connect(user string, address netip.AddrPort) (net.Conn, error) {
-	client, server, err := socketPair()
-	if err != nil {
-		return nil, err
-	}
+	client, server := socket.Pipe()
 	d.c.wire.ServeAuthenticated(server, user, address)
 	return client, nil
 }

@@ -42,6 +42,7 @@ import (
 	"github.com/dejaq/fasti/server/node/datadir"
 	"github.com/dejaq/fasti/server/node/peer"
 	"github.com/dejaq/fasti/server/protocol/audit"
+	"github.com/dejaq/fasti/server/protocol/socket"
 	"github.com/dejaq/fasti/server/service/backup/schedule"
 	"github.com/dejaq/fasti/server/service/clock"
 	"github.com/dejaq/fasti/server/service/disk"
@@ -580,10 +581,7 @@ func (n *Node) DialFunc(ctx context.Context, _, _ string) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	near, far, err := socketPair()
-	if err != nil {
-		return nil, err
-	}
+	near, far := socket.Pipe()
 	n.door.serve(client{Conn: far, isProgram: true})
 	return near, nil
 }

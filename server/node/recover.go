@@ -96,6 +96,6 @@ func (n *Node) startRescues() {
 func (n *Node) forRecovery(c *coordinator, sessions *pgwire.Server) *recovery.Node {
 	return &recovery.Node{
 		Catalog: c.catalog, Cluster: n.cluster, Host: n.host, DB: c.db, Rollups: c.engine.Rollups, Rescues: n.rescues, Feeds: n.feeds, Derive: deriveOf,
-		Connect: func(role string) (net.Conn, error) { return dialBackground(sessions, role) },
+		Connect: func(role string) (net.Conn, error) { return dialBackground(sessions, role), nil },
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/protocol/socket"
@@ -31,39 +30,11 @@ func listenSocket(dir string, port int) (net.Listener, error) {
 	return l, nil
 }
 
-// socketPair returns the two ends of an in-process connection. net.Pipe would not do, because it
-// has no buffer: a driver that is still writing a large message and a server that is writing the
-// error for its first part would wait for each other forever.
-func socketPair() (client, server net.Conn, err error) {
-	syscall.ForkLock.RLock()
-	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
-	if err == nil {
-		syscall.CloseOnExec(fds[0])
-		syscall.CloseOnExec(fds[1])
-	}
-	syscall.ForkLock.RUnlock()
-	if err != nil {
-		return nil, nil, os.NewSyscallError("socketpair", err)
-	}
-	// FileConn duplicates the descriptors.
-	clientFile, serverFile := os.NewFile(uintptr(fds[0]), "client"), os.NewFile(uintptr(fds[1]), "server")
-	defer func() { _, _ = clientFile.Close(), serverFile.Close() }()
-	if client, err = net.FileConn(clientFile); err != nil {
-		return nil, nil, err
-	}
-	if server, err = net.FileConn(serverFile); err != nil {
-		return nil, nil, errors.Join(err, client.Close())
-	}
-	return client, server, nil
-}
-
 // dialBackground returns an in-process connection for the server's own work on behalf of a role.
-func dialBackground(sessions *pgwire.Server, role string) (net.Conn, error) {
-	client, server, err := socketPair()
-	if err == nil {
-		sessions.ServeBackground(server, role)
-	}
-	return client, err
+func dialBackground(sessions *pgwire.Server, role string) net.Conn {
+	client, server := socket.Pipe()
+	sessions.ServeBackground(server, role)
+	return client
 }
 
 // limitListeners wraps listeners so that together they have at most limit open connections.

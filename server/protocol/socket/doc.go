@@ -1,5 +1,5 @@
 // Package socket reads and writes network connections without telling Go's scheduler, and finds out
-// whether their other end is still there (peer.go).
+// whether their other end is still there (peer.go). It also connects clients in the same process (pipe.go).
 //
 // Package net treats each read and write as a system call that may block. If the process was idle,
 // that wakes the runtime's monitor thread, which then polls every 20 µs. A node that answers short

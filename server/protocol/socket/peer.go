@@ -41,6 +41,9 @@ func control(c net.Conn, f func(fd int) error) error {
 // IsPeerGone reports whether the other end has closed a connection, or has failed its keepalive probes.
 // It consumes no input and does not block. Any goroutine may call it.
 func IsPeerGone(c net.Conn) (isGone bool) {
+	if p, ok := unwrap(c).(*pipeEnd); ok {
+		return p.isPeerGone()
+	}
 	_ = control(c, func(fd int) error { // it fails only if this end is closed
 		isGone = hasHungUp(fd)
 		return nil
