@@ -1,6 +1,7 @@
 package histories
 
 import (
+	"math"
 	"flag"
 	"fmt"
 	"regexp"
@@ -73,9 +74,9 @@ func TestNestedWork(t *testing.T) {
 	}
 	t.Logf("%d of %d cheap statements read their whole table", len(whole), cheap)
 	require.Greater(t, cheap, workStatements/10, "too few statements are cheap")
-	// A short run may be unlucky.
-	const byChance = 4
-	require.LessOrEqual(t, len(whole), max(cheap/100, byChance), strings.Join(whole, "\n"))
+	// The statements are a sample. So the test fails only if the count is three standard deviations above its bound.
+	bound := float64(cheap) / 100
+	require.LessOrEqual(t, float64(len(whole)), bound+3*math.Sqrt(bound), strings.Join(whole, "\n"))
 }
 
 // undone runs a statement after a prefix, in a transaction that it rolls back.

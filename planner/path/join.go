@@ -92,6 +92,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 				limit += g.rows * (seekCost + fetchCost)
 			}
 		}
+		if !g.isLimited() && c.buildsOnAGuess(n, s) { // a seek for each outer row is the better bet
+			limit = max(limit, cost+c.whole(s.outer).cost+chunkCost+c.rows(s.outer)*(seekCost+fetchCost))
+		}
 		allowance := 0.0
 		if g.isLocking && g.isLimited() && n.Filters() && c.matches(s) > manyMatches {
 			allowance = c.costOfGrowth(s.outer, g) // the inner side is the one that may be a backlog
@@ -145,6 +148,16 @@ func isLoopOfSeeks(n logical.Node) bool {
 // In fact the hash join needs at least as many.
 func (c *chooser) isPageOfGuessedRows(n *logical.Join, s sides, g goal) bool {
 	return g.rows <= maxCounted && c.rows(n) >= c.rows(s.outer)/2 && c.isCheapToPlan(s.outer) && c.whole(s.outer).rows.IsDoubtful()
+}
+
+// buildsOnAGuess reports whether the hash join of n would build an inner side that may be a whole large table, as
+// that of "id >= $1" may, although the outer side is known to have very few rows.
+func (c *chooser) buildsOnAGuess(n *logical.Join, s sides) bool {
+	if (s.outer == n.Left) == n.BuildLeft || c.rows(s.outer) > fewFedRows || !c.isCheapToPlan(s.outer) || !c.isCheapToPlan(s.inner) {
+		return false
+	}
+	inner := c.whole(s.inner).rows
+	return inner.IsDoubtful() && inner.Likely == 0 && c.rows(s.inner) > physical.MinFedRows && !c.whole(s.outer).rows.IsDoubtful()
 }
 
 // hashJoin plans a hash join with the sides that the rules have chosen. The side that is built probes the
