@@ -9,4 +9,6 @@
 // The comparison leaves out what the manual says a copy does not keep: temporary objects, the exact
 // position of a sequence in a backup, and the schedules of jobs and the stored rows of materialized
 // views in a dump.
+//
+// Samples has values of every type, for the tests of other copies.
 package roundtrip

@@ -86,7 +86,7 @@ func TestTypesAndNesting(t *testing.T) {
 
 // TestTypesFromMetadata: only the name of a built-in type gets from a file into a statement.
 func TestTypesFromMetadata(t *testing.T) {
-	for declared, want := range map[string]string{"character varying(5)[]": "character varying(5)[]", "text, extra int": "text", "mood": "text"} {
+	for declared, want := range map[string]string{"character varying(5)[]": "character varying(5)[]", "text, extra int": "text", "mood": "text", "character": "bpchar", "interval day to second(3)": "interval day to second(3)", "void": "text"} {
 		rows, err := readAll(sampleFile(t, parquet.KeyValueMetadata(parquetenc.TypesKey, `{"name":"`+declared+`"}`)))
 		require.NoError(t, err)
 		require.Equal(t, want, rows[0][2])

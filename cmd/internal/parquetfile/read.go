@@ -1,30 +1,54 @@
 package parquetfile
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/parquetenc"
 )
 
 // Magic starts and ends a Parquet file.
 const Magic = "PAR1"
 
-// builtinType matches the type names that are taken from a file's metadata. They become part of a
-// CREATE TABLE statement, so nothing else may pass.
-var builtinType = regexp.MustCompile(`^(boolean|smallint|integer|bigint|real|double precision|numeric|text|character varying|character|bytea|uuid|` +
-	`date|time|timestamp|interval|jsonb?|jsonpath|inet|cidr|bit|bit varying|oid|tsvector|tsquery|(int4|int8|num|ts|tstz|date)range)(\(\d{1,8}(,-?\d{1,4})?\))?( with(out)? time zone)?(\[\])?$`)
+// typeModifiers matches what the name of a type may have beside its words.
+var typeModifiers = regexp.MustCompile(`\(\d{1,8}(,-?\d{1,4})?\)| (year|month|day|hour|minute|second)( to (month|hour|minute|second))?|\[\]$`)
+
+// builtinType returns the type for a name from a file's metadata, or "" unless that is built in. The result
+// becomes part of a CREATE TABLE statement, so nothing else may pass.
+func builtinType(name string) string {
+	// These two would get the length 1.
+	base, isArray := strings.CutSuffix(name, "[]")
+	if unlimited := map[string]string{"character": "bpchar", "bpchar": "bpchar", "bit": `"bit"`, `"bit"`: `"bit"`}[base]; unlimited != "" && isArray {
+		return unlimited + "[]"
+	} else if unlimited != "" {
+		return unlimited
+	}
+	words := typeModifiers.ReplaceAllString(name, "")
+	isNamed := func(t types.Type) bool { return t.String() == words && !t.IsPseudo() }
+	if slices.ContainsFunc(types.All(), isNamed) || slices.ContainsFunc(types.OfExtensions(), isNamed) {
+		return name
+	}
+	return ""
+}
 
 // Reader reads the rows of a Parquet file, one page of each column at a time.
 type Reader struct {
+	// MaxRowBytes bounds the values of a row. It starts as record.MaxRowBytes.
+	MaxRowBytes int
+	// exactOf has, for each node after those of the columns, the column whose exact values it holds.
+	exactOf []int
+
 	file    *parquet.File
 	columns []record.Column
 	nodes   []*node
@@ -58,9 +82,10 @@ func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
 	}
 	var sqlTypes map[string]string
 	var padded []string
-	r := &Reader{file: file, groups: file.RowGroups(), buffer: make([]parquet.Row, 16)}
+	var exact map[string]string
+	r := &Reader{MaxRowBytes: record.MaxRowBytes, file: file, groups: file.RowGroups(), buffer: make([]parquet.Row, 16)}
 	// Without these, the Parquet types decide.
-	_, _ = r.Metadata(parquetenc.TypesKey, &sqlTypes), r.Metadata(parquetenc.PaddedKey, &padded)
+	_, _, _ = r.Metadata(parquetenc.TypesKey, &sqlTypes), r.Metadata(parquetenc.PaddedKey, &padded), r.Metadata(parquetenc.ExactKey, &exact)
 	elements := []format.SchemaElement(file.Metadata().Schema[1:])
 	for _, c := range file.Root().Columns() {
 		n, err := r.newNode(c, &elements)
@@ -70,8 +95,8 @@ func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
 		column := record.Column{Name: c.Name(), Type: n.leaf.sqlType}
 		if n.isNested() {
 			column.Type = "jsonb"
-		} else if builtinType.MatchString(sqlTypes[c.Name()]) {
-			column.Type = sqlTypes[c.Name()]
+		} else {
+			column.Type = cmp.Or(builtinType(sqlTypes[c.Name()]), column.Type)
 		}
 		if _, isDecimal := logicalType(c.Type()).(*format.DecimalType); isDecimal && slices.Contains(padded, c.Name()) {
 			n.leaf = n.leaf.withoutTrailingZeros()
@@ -82,6 +107,13 @@ func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
 		return nil, fmt.Errorf("the file has more than %d columns", record.MaxColumns)
 	}
 	r.cells = make([]record.Cell, len(r.columns))
+	for last := len(r.columns) - 1; last > 0; last-- {
+		i := slices.IndexFunc(r.columns[:last], func(c record.Column) bool { return exact[c.Name] != "" && exact[c.Name] == r.columns[last].Name })
+		if i < 0 {
+			break
+		}
+		r.columns, r.exactOf = r.columns[:last], slices.Insert(r.exactOf, 0, i)
+	}
 	return r, nil
 }
 
@@ -172,12 +204,15 @@ func (r *Reader) Next() (_ []record.Cell, err error) {
 			v := r.pop(n)
 			r.text, kind, n.lastInteger = n.leaf.appendText(r.text, v), n.leaf.kind, signed(v)
 		}
-		if len(r.text) > 2*record.MaxRowBytes { // bytea doubles in text
-			return nil, fmt.Errorf("%s: the row is longer than %d MiB", r.Position(), record.MaxRowBytes>>20)
+		if len(r.text)/2 > r.MaxRowBytes { // bytea doubles in text
+			return nil, fmt.Errorf("%s: the row is longer than %d MiB", r.Position(), r.MaxRowBytes>>20)
 		}
 		r.cells[i] = record.Cell{Text: r.text[start:], Kind: kind}
 	}
-	return r.cells, nil
+	for k, i := range r.exactOf {
+		r.cells[i].Text = r.cells[len(r.columns)+k].Text
+	}
+	return r.cells[:len(r.columns)], nil
 }
 
 func (r *Reader) fillBatch() error {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -213,6 +214,7 @@ func (r *restorer) send(ctx context.Context, w *bufio.Writer, s *source) error {
 	if err != nil {
 		return err
 	}
+	in.MaxRowBytes = math.MaxInt // the table has stored these rows
 	row, times := make([]record.Cell, len(r.columns)), schema.Table{TimeUnit: s.TimeUnit}
 	for count := int64(0); ; count++ {
 		cells, err := in.Next()

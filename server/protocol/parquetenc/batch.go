@@ -28,12 +28,15 @@ type batchEncoder struct {
 	arena  []byte
 }
 
-// Measure adds the numerics of b, which has no selection, to the Digits of fields. It reports whether the
+// Measure notes in fields what the numerics and timestamps of b need. b has no selection. It reports whether the
 // type of a column has changed, so that a file which was begun with those fields cannot take b.
 func Measure(fields []Field, b *vector.Batch) (hasChanged bool, _ error) {
 	var text []byte
 	for i := range fields {
 		f, v := &fields[i], b.Cols[i]
+		if !f.isApproximate && (f.OID == pgtype.TimestampOID || f.OID == pgtype.TimestamptzOID) && hasLateTimestamp(v, b.Len) {
+			f.isApproximate, hasChanged = true, true
+		}
 		if f.OID != pgtype.NumericOID {
 			continue
 		}
@@ -56,14 +59,32 @@ func Measure(fields []Field, b *vector.Batch) (hasChanged bool, _ error) {
 			text = d.AppendText(text[:0])
 			f.Digits.Add(text)
 		}
+		f.isApproximate = f.decimalType() == decimalType{}
 		hasChanged = hasChanged || f.decimalType() != before
 	}
 	return hasChanged, nil
 }
 
+func hasLateTimestamp(v *vector.Vector, rows int) bool {
+	var flat vector.Scratch
+	v = flat.Flatten(v, vector.Rows{N: rows})
+	for row, micros := range v.I64[:rows] {
+		if _, ok := unixMicros(micros); !ok && !v.IsNull(row) {
+			return true
+		}
+	}
+	return false
+}
+
 // WriteBatch writes the rows of b, which has no selection. Its columns have the types ts.
 func (w *Writer) WriteBatch(b *vector.Batch, ts []types.Type) (err error) {
 	e := &w.batches
+	if len(w.exact) > 0 {
+		b, ts = &vector.Batch{Len: b.Len, Cols: slices.Clip(b.Cols)}, slices.Clip(ts)
+		for _, exact := range w.encoders[len(ts):] {
+			b.Cols, ts = append(b.Cols, b.Cols[exact.source]), append(ts, ts[exact.source])
+		}
+	}
 	if e.wire == nil {
 		if e.wire, err = rowenc.NewFields(ts, w.Formats(), value.Default()); err != nil {
 			return err
@@ -75,6 +96,9 @@ func (w *Writer) WriteBatch(b *vector.Batch, ts []types.Type) (err error) {
 		v := b.Cols[i]
 		if v.Kind != vector.Bytes {
 			v = e.flat.Flatten(v, b.Rows())
+		}
+		if v.Kind == vector.Float64 && slices.ContainsFunc(v.F64[:b.Len], math.IsNaN) || w.fields[i].isApproximate && v.Kind == vector.Bytes {
+			w.encoders[i].hasNaN = true
 		}
 		for from := 0; from < b.Len; from += stepRows {
 			values := e.values[:min(stepRows, b.Len-from)]
@@ -133,8 +157,8 @@ func (w *Writer) convert(values []parquet.Value, i int, v *vector.Vector, from i
 		fill(parquet.Int64Value(0))
 		for k, n := range v.I64[from:to] {
 			micros, ok := unixMicros(n)
-			if !ok {
-				return errTooLate
+			if !ok { // Measure has added a column for the exact value
+				micros = math.MaxInt64 - 1
 			}
 			fieldsOf(&values[k]).bits = uint64(micros)
 		}

@@ -1,12 +1,16 @@
 package parquetenc
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/klauspost/compress/s2"
@@ -20,6 +24,9 @@ const (
 	TypesKey = "fasti.types"
 	// PaddedKey lists the columns in which decimals have got trailing zeros, as a JSON array.
 	PaddedKey = "fasti.padded"
+	// ExactKey maps the names of the columns with approximate values to those of the further columns that
+	// have their exact texts, as a JSON object.
+	ExactKey = "fasti.exact"
 )
 
 // A row group is kept in memory until it has this many bytes of input or this many values.
@@ -47,6 +54,8 @@ type Field struct {
 	NotNull bool
 	// AsDeltas stores integers and times as their differences. That is smaller and faster, but old readers lack it.
 	AsDeltas bool
+	// isApproximate says that Measure has met a value which the column's Parquet type cannot hold.
+	isApproximate bool
 }
 
 // encoder converts the values of a column from the wire protocol.
@@ -56,12 +65,19 @@ type encoder struct {
 	encode   func(wire []byte) (parquet.Value, error)
 	// decimals is set for a column of decimals.
 	decimals *decimalColumn
+	// source is the position of the column in a batch.
+	source int
+	// hasNaN says that a float of the column has been NaN.
+	hasNaN bool
 }
 
 // Writer writes a Parquet file with Snappy compression.
 type Writer struct {
-	out      *parquet.GenericWriter[any]
-	fields   []Field
+	out    *parquet.GenericWriter[any]
+	file   *fileEnd
+	fields []Field
+	// exact is stored under ExactKey.
+	exact    map[string]string
 	encoders []encoder
 	rows     []parquet.Row // one row
 	// groupBytes and groupValues measure the current row group.
@@ -86,13 +102,15 @@ func (g orderedGroup) Fields() []parquet.Field { return g.fields }
 
 // NewWriter starts a file with the given columns.
 func NewWriter(out io.Writer, fields []Field) (*Writer, error) {
-	w := &Writer{fields: fields, rows: []parquet.Row{make(parquet.Row, len(fields))}}
+	w := &Writer{file: &fileEnd{out: out}, rows: []parquet.Row{make(parquet.Row, len(fields))}}
+	sources := w.setFields(fields)
 	root, sqlTypes := orderedGroup{Group: parquet.Group{}}, map[string]string{}
-	for _, f := range fields {
+	for i, f := range w.fields {
 		if _, ok := sqlTypes[f.Name]; ok {
 			return nil, fmt.Errorf("the query has two columns named %q; rename one with AS", f.Name)
 		}
 		e := encoderOf(f)
+		e.source = sources[i]
 		node := e.node
 		if kind := node.Type().Kind(); f.AsDeltas && (kind == parquet.Int32 || kind == parquet.Int64) {
 			node = parquet.Encoded(node, &parquet.DeltaBinaryPacked)
@@ -110,10 +128,31 @@ func NewWriter(out io.Writer, fields []Field) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w.out = parquet.NewGenericWriter[any](out, parquet.NewSchema("query", root), parquet.Compression(fastSnappy{&parquet.Snappy}), parquet.KeyValueMetadata(TypesKey, string(metadata)),
+	w.out = parquet.NewGenericWriter[any](w.file, parquet.NewSchema("query", root), parquet.Compression(fastSnappy{&parquet.Snappy}), parquet.KeyValueMetadata(TypesKey, string(metadata)),
 		// The plain encoding and pages of version 1 are what every reader knows.
-		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.DataPageVersion(1), parquet.PageBufferSize(64<<10))
+		parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), parquet.DataPageVersion(1), parquet.PageBufferSize(64<<10),
+		// These would copy long values into the header of each page. Readers use the page index instead.
+		parquet.DataPageStatistics(false))
 	return w, nil
+}
+
+// setFields adds a column of text for each approximate one. It returns the source of each column.
+func (w *Writer) setFields(fields []Field) (sources []int) {
+	w.fields, w.exact = slices.Clone(fields), map[string]string{}
+	for i := range fields {
+		sources = append(sources, i)
+	}
+	for i, f := range fields {
+		if !f.isApproximate {
+			continue
+		}
+		name := f.Name + "_exact"
+		for slices.ContainsFunc(w.fields, func(other Field) bool { return strings.EqualFold(other.Name, name) }) {
+			name += "_"
+		}
+		w.fields, sources, w.exact[f.Name] = append(w.fields, Field{Name: name, Type: "text"}), append(sources, i), name
+	}
+	return sources
 }
 
 // Formats returns the protocol's format code in which Write expects each column.
@@ -137,6 +176,9 @@ func (w *Writer) Write(values [][]byte) error {
 		v, err := w.encoders[i].encode(wire)
 		if err != nil {
 			return fmt.Errorf("column %q: %w", w.fields[i].Name, err)
+		}
+		if v.Kind() == parquet.Float && math.IsNaN(float64(v.Float())) || v.Kind() == parquet.Double && math.IsNaN(v.Double()) {
+			w.encoders[i].hasNaN = true
 		}
 		w.rows[0][i] = v.Level(0, w.fields[i].level(), i)
 		w.groupBytes += len(wire)
@@ -182,7 +224,14 @@ func (w *Writer) Close() error {
 			padded = append(padded, w.fields[i].Name)
 		}
 	}
-	return errors.Join(w.SetMetadata(PaddedKey, padded), w.out.Close())
+	if err := errors.Join(w.SetMetadata(PaddedKey, padded), w.SetMetadata(ExactKey, w.exact), w.out.Flush()); err != nil {
+		return err
+	}
+	w.file.held = new(bytes.Buffer)
+	if err := w.out.Close(); err != nil {
+		return err
+	}
+	return w.writeFooter()
 }
 
 func encoderOf(f Field) encoder {
@@ -218,11 +267,23 @@ func encoderOf(f Field) encoder {
 	case pgtype.JSONOID, pgtype.JSONBOID:
 		text.node = parquet.JSON()
 	case pgtype.NumericOID:
+		if f.isApproximate {
+			return encoder{node: parquet.Leaf(parquet.DoubleType), encode: encodeAsDouble}
+		}
 		if c := newDecimalColumn(f); c != nil {
 			return encoder{node: c.node(), encode: c.encodeText, decimals: c}
 		}
 	}
 	return text
+}
+
+// encodeAsDouble rounds the text of a numeric. One beyond the range of a double becomes infinite.
+func encodeAsDouble(text []byte) (parquet.Value, error) {
+	f, err := strconv.ParseFloat(string(text), 64)
+	if errors.Is(err, strconv.ErrRange) {
+		err = nil
+	}
+	return parquet.DoubleValue(f), err
 }
 
 // encodeDate writes the infinities as the largest number and its negation, as DuckDB does.

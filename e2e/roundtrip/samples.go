@@ -1,0 +1,85 @@
+package roundtrip
+
+// Sample has awkward values of a type that a column can have, as SQL expressions.
+type Sample struct {
+	Type   string
+	Values []string
+}
+
+// Samples returns a Sample of every built-in type, and of some with modifiers.
+func Samples() []Sample {
+	const series = " FROM (VALUES (timestamptz '2020-01-01', 1.5::float8), ('2020-01-02', 4)) s (t, v)"
+	texts := []string{`''`, `' a,"b"\ '`, `E'\n\\.\n'`, `'NULL'`, `'ünï🙂'`}
+	times := []string{"'2020-02-29 12:34:56.789012'", "'infinity'", "'-infinity'", "'4713-01-01 BC'", "'0001-01-01'", "'294276-12-31'"}
+	return []Sample{
+		{"bool", []string{"true", "false"}},
+		{"int2", []string{"-32768", "32767"}},
+		{"int4", []string{"-2147483648", "2147483647"}},
+		{"int8", []string{"-9223372036854775808", "9223372036854775807"}},
+		{"float4", []string{"0.1", "'-0'", "'NaN'", "'-Infinity'", "1e-45", "3.4028235e38"}},
+		{"float8", []string{"0.1", "'-0'", "'NaN'", "'Infinity'", "5e-324", "1.7976931348623157e308"}},
+		{"numeric", []string{"1.5", "-200", "'NaN'", "'-Infinity'", "1e400", "0.100", "1e-50"}},
+		{"numeric(5,2)", []string{"-999.99", "0", "'NaN'"}},
+		{"numeric(3,-2)", []string{"99900"}},
+		{"numeric(50,45)", []string{"0.5"}},
+		{"text", texts},
+		{"varchar", texts},
+		{"varchar(12)", texts},
+		{"bpchar", texts},
+		{"char(12)", texts},
+		{"citext", texts},
+		{"name", texts},
+		{"refcursor", texts},
+		{`"char"`, []string{"'a'", "''", `'"'`}},
+		{"bytea", []string{"''", `'\x00ff0a22'`}},
+		{"uuid", []string{"'ffffffff-0000-4000-8000-00000000000a'"}},
+		{"date", []string{"'2020-02-29'", "'infinity'", "'-infinity'", "'4713-01-01 BC'", "'5874897-12-31'"}},
+		{"timestamp", times},
+		{"timestamptz", times},
+		{"timestamptz(0)", times},
+		{"time", []string{"'00:00'", "'24:00'", "'12:34:56.789012'"}},
+		{"timetz", []string{"'24:00-15:59'", "'12:34:56.789012+05:30'"}},
+		{"timetz(1)", []string{"'12:34:56.7+00'"}},
+		{"interval", []string{"'1 mon -2 days 0.000003 s'", "'-178000000 years'", "'0'"}},
+		{"interval day to second(2)", []string{"'1 day 0.25 s'"}},
+		{"interval year", []string{"'3 years'"}},
+		{"json", []string{`' {"b": 1, "b": [1.50]} '`, "'null'", `'"\u0041"'`}},
+		{"jsonb", []string{`'{"b": [1.50, "\n"]}'`, "'null'", "'1e30'"}},
+		{"jsonpath", []string{`'strict $.a[*] ? (@ > 1)'`}},
+		{"inet", []string{"'192.0.2.1/24'", "'2001:db8::1'"}},
+		{"cidr", []string{"'192.0.2.0/24'"}},
+		{`"bit"`, []string{"B'101'", "B'0'"}},
+		{"bit(3)", []string{"B'101'"}},
+		{"varbit", []string{"B''", "B'000000001'"}},
+		{"oid", []string{"0", "4294967295"}},
+		{"xid", []string{"'7'"}},
+		{"xid8", []string{"'18446744073709551615'"}},
+		{"tid", []string{"'(1,2)'"}},
+		{"pg_lsn", []string{"'FFFFFFFF/1'"}},
+		{"pg_snapshot", []string{"'10:20:10,14'"}},
+		{"regtype", []string{"'int4'"}},
+		{"regclass", []string{"'pg_class'"}},
+		{"regproc", []string{"'now'"}},
+		{"regprocedure", []string{"'now()'"}},
+		{"regoper", []string{"0"}},
+		{"regoperator", []string{"0"}},
+		{"regnamespace", []string{"'public'"}},
+		{"regrole", []string{"'fasti'"}},
+		{"regconfig", []string{"'english'"}},
+		{"regdictionary", []string{"'simple'"}},
+		{"regcollation", []string{`'"C"'`}},
+		{"int4range", []string{"'empty'", "'(,5]'"}},
+		{"int8range", []string{"'[1,)'"}},
+		{"numrange", []string{"'(1.50,2]'"}},
+		{"tsrange", []string{"'[2020-01-01,infinity]'"}},
+		{"tstzrange", []string{"'[2020-01-01 00:00+05,)'"}},
+		{"daterange", []string{"'[0044-03-15 BC,2020-01-01]'"}},
+		{"tsvector", []string{"''", `$$'a b':1A,2 'it''s'$$`}},
+		{"tsquery", []string{"'a & !b <2> c:*'"}},
+		{"countersummary", []string{"SELECT counter_agg(t, v)" + series}},
+		{"gaugesummary", []string{"SELECT gauge_agg(t, v)" + series}},
+		{"timeweightsummary", []string{"SELECT time_weight('LOCF', t, v)" + series}},
+		{"statssummary1d", []string{"SELECT stats_agg(v)" + series}},
+		{"statssummary2d", []string{"SELECT stats_agg(v, v)" + series}},
+	}
+}
