@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -151,6 +152,12 @@ func TestDumpRollups(t *testing.T) {
 		require.Equal(t, ask(first, hours), ask(third, hours), options)
 	}
 
+	selected, archive := fastitest.Start(t, "--in-memory").DSN(), filepath.Join(t.TempDir(), "dump")
+	ask(selected, "CREATE TYPE mood AS ENUM ('happy')")
+	printed(t, "", "pg_dump", "-Fc", "-f", archive, first)
+	printed(t, "", "pg_restore", "-d", selected, "-t", "raw", "-t", "hour's", archive)
+	require.Equal(t, ask(first, `SELECT * FROM "hour's" ORDER BY 1, 2`), ask(selected, `SELECT * FROM "hour's" ORDER BY 1, 2`))
+
 	// A COPY that is refused changes nothing.
 	ask(second, "CREATE ROLE stranger")
 	for _, c := range []struct{ role, row, message string }{
@@ -273,7 +280,7 @@ func TestDumpKeepsOldRows(t *testing.T) {
 
 	// This session stands for a script that is still loading its other tables.
 	query("SELECT delete_job(job_id) FROM timescaledb_information.jobs WHERE proc_name = 'work'")
-	_, err = script.Exec(t.Context(), "SET check_function_bodies = false")
+	_, err = script.Exec(t.Context(), "SET check_function_bodies = false; SET search_path = ''")
 	require.NoError(t, err)
 	row := printed(t, "", "psql", "-XAtq", "-c", "COPY (TABLE pg_catalog.fasti_jobs) TO STDOUT", first)
 	_, err = script.PgConn().CopyFrom(t.Context(), strings.NewReader(row), "COPY pg_catalog.fasti_jobs FROM STDIN")

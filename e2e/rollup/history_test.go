@@ -2,8 +2,10 @@ package rollup
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -84,7 +86,7 @@ func TestRetentionSparesLoad(t *testing.T) {
 		`+totals+` -- 745 745`)
 }
 
-// With a refresh policy, raw rows before its start_offset are removed only by a session that means to erase history.
+// With a refresh policy, the buckets before its start_offset outlive any DELETE, unless the session means to erase history.
 func TestDeleteKeepsHistory(t *testing.T) {
 	gotest.Slow(t)
 	fastitest.Parallel(t)
@@ -93,47 +95,128 @@ func TestDeleteKeepsHistory(t *testing.T) {
 		SELECT add_continuous_aggregate_policy('daily', interval '3 days', NULL, interval '1 hour')
 		INSERT INTO m VALUES (now(), 1, 1), (now(), 2, 1)
 		DELETE FROM m WHERE sensor = 2
-		DELETE FROM m WHERE ts < '2024-01-25' -- 23001
-		MERGE INTO m USING (SELECT) s ON ts = '2024-01-25' WHEN MATCHED THEN DELETE -- 23001
 		TRUNCATE m -- 23001
 		TRUNCATE m RESTART IDENTITY -- 23001
 		`+totals+` -- 744 744
-		SET fasti.erase_history = on
-		DELETE FROM m WHERE ts = '2024-01-25'
-		RESET fasti.erase_history
-		SELECT drop_chunks('m', timestamptz '2024-02-01')
-		TRUNCATE m
-		`+totals+` -- 742 742`)
+		BEGIN; SET LOCAL fasti.erase_history = on; DELETE FROM m WHERE ts = '2024-01-24'; COMMIT
+		BEGIN; SAVEPOINT s; DELETE FROM m WHERE ts = '2024-01-26'; ROLLBACK TO s; COMMIT
+		INSERT INTO m VALUES ('2024-01-26', 1, 1)
+		MERGE INTO m USING (SELECT) s ON ts = '2024-01-28 12:00' WHEN MATCHED THEN DELETE
+		`+totals+` -- 743 744
+		CREATE TABLE sensors (id int PRIMARY KEY); INSERT INTO sensors VALUES (1)
+		ALTER TABLE m ADD FOREIGN KEY (sensor) REFERENCES sensors ON DELETE CASCADE
+		DELETE FROM sensors
+		SELECT count(*) FROM m -- 0
+		`+totals+` -- 480 743`)
 }
 
-// Without a refresh policy, a DELETE of all rows before some time is refused in any spelling. Corrections go through.
-func TestSweepKeepsHistory(t *testing.T) {
+// Without a refresh policy, a DELETE of the oldest rows keeps their buckets in any spelling. Corrections change them.
+func TestPurgeKeepsHistory(t *testing.T) {
 	gotest.Slow(t)
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
-	script(t, suite.Connect(t), telemetry)
-	for range suite.Nodes() {
-		script(t, suite.Connect(t), `DELETE FROM m WHERE ts < now() - interval '30 days' -- 23001
-			DELETE FROM m WHERE sensor = 1 AND '2024-01-25' >= ts::date -- 23001
-			DELETE FROM m WHERE now() - ts > interval '30 days' -- 23001
-			DELETE FROM m WHERE extract(epoch FROM ts) < 1800000000 -- 23001
-			BEGIN; DELETE FROM m WHERE extract(hour FROM ts) < 12; ROLLBACK
-			DELETE FROM m WHERE sensor = 1 AND ts < '2024-01-25' OR ts < '2024-01-02' OR ts IS NULL -- 23001
-			DELETE FROM m WHERE age(ts) > interval '30 days' LIMIT 1 -- 23001
-			DELETE FROM m WHERE ctid IN (SELECT ctid FROM m WHERE ts < '2024-01-25' LIMIT 10) -- 23001
-			WITH old AS (SELECT ts FROM m WHERE ts < '2024-01-25' LIMIT 10) DELETE FROM m WHERE ts IN (TABLE old) -- 23001
-			DELETE FROM m USING (VALUES (interval '1 day')) k (keep) WHERE ts < now() - keep -- 23001
-			DO $$ DECLARE cut timestamptz = now(); BEGIN DELETE FROM m WHERE ts < cut; END $$ -- 23001
-			DELETE FROM m WHERE ts < '2024-01-10'`)
+	script(t, suite.Connect(t), telemetry+`
+		INSERT INTO m VALUES ('1970-01-01', 1, 1)
+		DELETE FROM m WHERE ts = '1970-01-01'`)
+	for i, purge := range []string{
+		"DELETE FROM m WHERE ts BETWEEN '2000-01-01' AND CUT",
+		"DELETE FROM m WHERE sensor = 1 AND ts <= CUT",
+		"DELETE FROM m WHERE NOT ts > CUT",
+		"DELETE FROM m WHERE extract(epoch FROM ts) - extract(epoch FROM CUT) <= 0",
+		"MERGE INTO m USING (SELECT CUT AS cut) c ON ts <= cut WHEN MATCHED THEN DELETE",
+		"WITH old AS (SELECT ts FROM m ORDER BY ts LIMIT 24) DELETE FROM m WHERE ts IN (TABLE old)",
+		"BEGIN ISOLATION LEVEL REPEATABLE READ; DELETE FROM m WHERE ts = CUT; DELETE FROM m WHERE CUT - ts > '0'; COMMIT",
+		"DO $$ DECLARE r record; BEGIN FOR r IN SELECT ts FROM m WHERE ts <= CUT LOOP DELETE FROM m WHERE ts = r.ts; END LOOP; END $$",
+	} {
+		cut := fmt.Sprintf("timestamptz '2024-01-%d 23:00+00'", 21+i)
+		script(t, suite.Connect(t), strings.ReplaceAll(purge, "CUT", cut))
+		script(t, suite.Connect(t), fmt.Sprintf("SELECT count(*) FROM m -- %d\n%s -- 744 744\nINSERT INTO m VALUES (%s, 1, 1) -- 23514", 240-24*i, totals, cut))
 	}
-	script(t, suite.Connect(t), `SET TIME ZONE 'UTC'; DELETE FROM m WHERE ts >= '2024-01-22' AND ts < '2024-01-23'
+	script(t, suite.Connect(t), `SET TIME ZONE 'UTC'; DELETE FROM m WHERE ts >= '2024-01-30' AND ts < '2024-01-31'
 		DELETE FROM m WHERE ts > '2024-01-31 22:00'
-		DELETE FROM m a USING m b WHERE a.ts < b.ts AND a.v <> b.v
+		DELETE FROM m a WHERE EXISTS (SELECT FROM m b WHERE b.ts < a.ts AND a.v <> b.v)
+		BEGIN; DELETE FROM m WHERE ts < '2024-01-30'; ROLLBACK
 		`+totals+` -- 719 719
-		BEGIN; SET LOCAL fasti.erase_history = on; DELETE FROM m WHERE ts < '2024-01-21 02:00'; COMMIT
-		SELECT add_continuous_aggregate_policy(r, NULL, NULL, interval '1 hour') FROM unnest(ARRAY['hourly', 'daily']::regclass[]) r
-		DELETE FROM m WHERE ts < '2024-01-21 04:00'
-		`+totals+` -- 715 715`)
+		DELETE FROM m WHERE extract(hour FROM ts) = 0
+		BEGIN; SET LOCAL fasti.erase_history = on; DELETE FROM m WHERE ts < '2024-01-29 02:00'; COMMIT
+		`+totals+` -- 716 716
+		DELETE FROM m
+		INSERT INTO m VALUES ('2024-01-29 05:00', 1, 1)
+		`+totals+` -- 673 673`)
+}
+
+// Retention drops the slices around those that it must spare: one that a sender with an unset clock keeps writing,
+// and one whose bucket cannot be computed.
+func TestRetentionSparesOnlySomeSlices(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	conn := suite.Connect(t)
+	script(t, conn, `CREATE TABLE m (ts timestamptz NOT NULL, v int) WITH (slice = '1 day', origin = '2020-01-01 00:00+00')
+		INSERT INTO m SELECT timestamptz '2024-01-01 00:00+00' + i * interval '1 day', 1 FROM generate_series(0, 9) i
+		CREATE MATERIALIZED VIEW days WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), sum(1 / v) FROM m GROUP BY 1
+		UPDATE m SET v = 0 WHERE ts = '2024-01-05 00:00+00'
+		ALTER TABLE m SET (retention = '30 days')
+		VACUUM m -- 22012
+		SELECT count(*), sum(v) FROM m -- 1 0
+		UPDATE m SET v = 1
+		SELECT count(*) FROM alter_job((SELECT job_id FROM timescaledb_information.jobs WHERE proc_name = 'policy_retention'), interval '0.1 seconds', next_start => now()) -- 1`)
+	require.Eventually(t, func() bool {
+		left := -1
+		// If this machine has stalled for a second, the bucket has frozen and the row is refused.
+		_, _ = conn.Exec(t.Context(), "INSERT INTO m VALUES ('1970-01-01', 1)")
+		return conn.QueryRow(t.Context(), "SELECT count(*) FROM m WHERE ts > '2000-01-01'").Scan(&left) == nil && left == 0
+	}, fastitest.AwaitLimit, 50*time.Millisecond)
+	script(t, conn, "SELECT sum(sum) FROM days WHERE time_bucket > '2000-01-01' -- 10")
+}
+
+// A transaction fails only if it needs the slices that were dropped after its snapshot. keep_table copies the others.
+func TestReadsBesideDroppedSlices(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	conn, reader := suite.Connect(t), suite.Connect(t)
+	script(t, conn, `CREATE TABLE m (ts timestamptz NOT NULL, n int) WITH (gc_ttl = '1 hour')
+		INSERT INTO m VALUES ('2020-01-01', 1), ('2021-01-01', 2), ('2022-01-01', 3)`)
+	var moment string
+	require.NoError(t, conn.QueryRow(t.Context(), "SELECT (clock_timestamp() + interval '5 ms')::text FROM pg_sleep(0)").Scan(&moment))
+	script(t, reader, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_sleep(0.01); SAVEPOINT s")
+	script(t, conn, "SELECT count(*) FROM drop_chunks('m', timestamptz '2021-06-01', timestamptz '2020-06-01') -- 1")
+	script(t, reader, `SELECT n FROM m ORDER BY ts DESC LIMIT 1 -- 3
+		SELECT EXISTS (SELECT FROM m WHERE n = 3)::int -- 1
+		SELECT sum(n) FROM (SELECT n FROM m ORDER BY ts DESC LIMIT 2) newest -- 40001
+		ROLLBACK TO s
+		SELECT count(*) FROM m -- 40001
+		ROLLBACK TO s
+		SELECT n FROM m ORDER BY ts LIMIT 1 OFFSET 1 -- 40001
+		ROLLBACK`)
+	var kept string
+	require.NoError(t, conn.QueryRow(t.Context(), "SELECT fasti.keep_table('m', '"+moment+"')::text").Scan(&kept))
+	script(t, conn, "SELECT sum(n) FROM "+kept+" -- 4")
+}
+
+// Buckets must nest, a day with two midnights is one bucket, and a new query may call another function.
+func TestBucketDefinitions(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	const create = "CREATE OR REPLACE MATERIALIZED VIEW %s WITH (timescaledb.continuous) AS SELECT time_bucket(%s) AS ts, sum(%s) AS v FROM %s GROUP BY 1"
+	rollup := func(name, bucket, value, source string) string {
+		return "\n" + fmt.Sprintf(create, name, bucket, value, source)
+	}
+	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), `CREATE TABLE m (ts timestamptz NOT NULL, v float8)
+		INSERT INTO m SELECT generate_series(timestamptz '2024-10-27 00:00+00', '2024-10-28 00:00+00', '1 hour'), 1
+		CREATE FUNCTION twice(x float8) RETURNS float8 LANGUAGE sql IMMUTABLE AS 'SELECT x * 2'
+		CREATE FUNCTION thrice(x float8) RETURNS float8 LANGUAGE sql IMMUTABLE AS 'SELECT x * 3'`+
+		rollup("hours", "'1 hour', ts", "twice(v)", "m")+rollup("hours", "'1 hour', ts", "thrice(v)", "m")+
+		rollup("days", "'1 day', ts, 'Atlantic/Azores'", "v", "hours")+
+		rollup("weeks", "'1 week', ts", "v", "hours")+
+		rollup("months", "'1 month', ts, 'Atlantic/Azores'", "v", "days")+
+		rollup("wrong", "'1 month', ts", "v", "weeks")+" -- 0A000"+
+		rollup("wrong", "'1 month', ts", "v", "days")+" -- 0A000"+
+		rollup("wrong", "'90 minutes', ts", "v", "hours")+" -- 0A000"+
+		rollup("wrong", "'1 day', ts, 'Asia/Kolkata'", "v", "hours")+` -- 0A000
+		SELECT count(*), sum(v) FROM days -- 1 75
+		SELECT count(DISTINCT time_bucket('1 month', ts, 'America/Havana')), extract(hour FROM min(time_bucket('1 month', ts, 'America/Havana')) AT TIME ZONE 'UTC')::int FROM generate_series(timestamptz '2020-11-01 04:00+00', '2020-11-20', '30 minutes') ts -- 1 4`)
 }
 
 // A frozen bucket may still have some raw rows. They refuse a change that it would miss, and take any other.

@@ -57,7 +57,7 @@ var shopViews = []view{
 		JOIN (SELECT id FROM orders ORDER BY customer, id LIMIT 30) o ON o.id = v
 		WHERE v NOT IN (SELECT boss FROM customers WHERE country = 'c1') GROUP BY 1, 2`},
 	{name: "chain_monthly", on: "chain", query: "SELECT time_bucket('1 month', bucket) AS bucket, country, sum(total) AS total FROM chain GROUP BY 1, 2"},
-	{name: "above", on: "hourly", query: `SELECT time_bucket('150 minutes', bucket) AS bucket, country, count(*) AS n
+	{name: "above", on: "hourly", query: `SELECT time_bucket('5 hours', bucket) AS bucket, country, count(*) AS n
 		FROM hourly JOIN customers ON id = low GROUP BY 1, 2`},
 }
 

@@ -62,7 +62,8 @@ func (r *run) connect(c *client, dsn string) error {
 		_ = c.conn.Close(ctx) // the server may have been killed
 	}
 	for {
-		conn, err := pgx.Connect(ctx, dsn+"&search_path="+r.schema())
+		// The views must equal their queries even if a DELETE happens to take the oldest rows.
+		conn, err := pgx.Connect(ctx, dsn+"&fasti.erase_history=on&search_path="+r.schema())
 		if err == nil {
 			c.conn = conn
 			return nil

@@ -3,12 +3,15 @@ package txn
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/txn/cleanup"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
@@ -56,23 +59,97 @@ func serveForgotten(ctx context.Context, g *replica.Group, in *wire.Reader, out 
 // errSlicesDropped lets a statement restart, and a transaction be retried.
 var errSlicesDropped = fmt.Errorf("%w: %w: slices were dropped after the snapshot", ErrConflict, ErrTableGone)
 
-// checkNotDropped refuses a scan that would miss the rows of slices which were dropped after its snapshot.
-// The caller has opened the scan, so a later drop takes nothing from it.
-func (sn *Snapshot) checkNotDropped(s *read.Spec) error {
+// lostBy returns the error of a scan that would miss the rows of slices which were dropped after its snapshot, and the
+// end of the last such slice. The caller has opened the scan, so a later drop takes nothing from it.
+func (sn *Snapshot) lostBy(s *read.Spec) (before int64, err error) {
 	now := sn.txn.db.opts.Cluster.View()
 	keepsSnapshot, then := sn.txn.isolation != ReadCommitted, sn.view
 	if keepsSnapshot {
 		then = cmp.Or(sn.firstView, then)
 	}
+	before = math.MinInt64
 	for _, d := range now.Drops(s.Table.Storage()) {
 		switch {
 		case d.From >= s.Hi || d.Before <= s.Lo:
 		case sn.past && d.At > sn.readTS:
-			return txnerr.ErrForgotten
+			before, err = max(before, d.Before), txnerr.ErrForgotten
 		// A snapshot from just after the timestamp of the drop may still have shown its slices.
 		case keepsSnapshot && d.At > sn.readTS, then != nil && now.HasLostSlices(then, s.Table, d, s.Lo, s.Hi):
-			return errSlicesDropped
+			before, err = max(before, d.Before), cmp.Or(err, errSlicesDropped)
 		}
 	}
-	return nil
+	return before, err
 }
+
+// allowForDrops takes over an open scan. If that has lost slices, it returns one that fails when it comes to them,
+// so that a query for the newest rows, or for any few, still succeeds.
+func (sn *Snapshot) allowForDrops(ctx context.Context, sc read.Scan, s read.Spec) (read.Scan, error) {
+	before, lost := sn.lostBy(&s)
+	switch {
+	case lost == nil:
+		return sc, nil
+	case sn.txn.isolation == ReadCommitted && !sn.past: // the statement restarts, which it can only before its first row
+	case s.Order.By == read.NoOrder:
+		return shortScan{sc, &DroppedError{txnerr.WithTable(s.Table, lost)}}, nil
+	case s.Order.By == read.SliceOrder && s.Order.Desc && sn.view.Merged(s.Table.Storage()).At(before-1) == nil,
+		s.Order.By == read.SliceOrder && s.Order.Desc && len(sn.txn.db.Retention.List(s.Table, s.Lo, before)) == 0:
+		// The rows before the lost ones must not come in their place. A merged shard might return some anyway.
+		s.Lo, s.Nulls = before, s.Nulls && s.Order.NullsFirst
+		if err := sc.Close(); err != nil {
+			return nil, err
+		}
+		sc, err := sn.txn.statement().open(ctx, &s)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := sn.lostBy(&s); err != nil {
+			return nil, errors.Join(err, sc.Close())
+		}
+		return shortScan{sc, &DroppedError{txnerr.WithTable(s.Table, lost)}}, nil
+	}
+	return nil, errors.Join(lost, sc.Close())
+}
+
+// DroppedError ends a scan that has returned all the rows which it could before it came to dropped slices.
+type DroppedError struct{ cause error }
+
+func (e *DroppedError) Error() string { return e.cause.Error() }
+
+// Unwrap returns the error that a client gets.
+func (e *DroppedError) Unwrap() error { return e.cause }
+
+// FollowsWholeWindow tells a sort that it has all rows of the last scan window.
+func (e *DroppedError) FollowsWholeWindow() {}
+
+// shortScan returns an error instead of its end.
+type shortScan struct {
+	read.Scan
+	atEnd error
+}
+
+// Small keeps the scan to one Reader, whose error then comes after all rows.
+func (shortScan) Small(int64) bool { return true }
+
+func (s shortScan) Open() (read.Reader, error) {
+	r, err := s.Scan.Open()
+	if err != nil {
+		return nil, err
+	}
+	return shortReader{r, s.atEnd}, nil
+}
+
+type shortReader struct {
+	read.Reader
+	atEnd error
+}
+
+func (r shortReader) Next() (read.Morsel, error) {
+	m, err := r.Reader.Next()
+	if m == nil && err == nil {
+		err = r.atEnd
+	}
+	return m, err
+}
+
+// HeldError lets the hook of DB.Retention.OnDrop hold back only some slices.
+type HeldError = cleanup.HeldError

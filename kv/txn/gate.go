@@ -12,7 +12,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Gate refuses to let a sliced table gain or lose rows at some times. The times are in the µs by which
+// Gate refuses to let a sliced table gain or change rows at some times. The times are in the µs by which
 // slices count.
 type Gate interface {
 	CheckInsert(ctx context.Context, us int64) error
@@ -21,8 +21,6 @@ type Gate interface {
 	// Watched returns the IDs of the columns that may have to stay as they are in the rows of [from, to), apart from
 	// the time. It returns false if all may change.
 	Watched(from, to int64) ([]schema.ColumnID, bool)
-	// isSweep says that the statement removes rows for their age; see Txn.Swept.
-	CheckDelete(ctx context.Context, us int64, isSweep bool) error
 }
 
 // Gates returns the Gate of a sliced table, or nil if it has none. The caller has locked the table.
@@ -116,15 +114,13 @@ func (t *Txn) checkReplaced(ctx context.Context, tbl *schema.Table, locators *ve
 	return same, nil
 }
 
-// checkDelete asks a gate about a row that Delete removes. If the row's time is unknown, the end of its
-// shard stands for it.
-func (w *table) checkDelete(ctx context.Context, gate Gate, r *located, row uint16) error {
-	if gate == nil || r.shard.Partition == schema.NullPartition {
+// reportDelete tells Txn.OnDelete about a row that Delete removes from a table with a gate.
+func (w *table) reportDelete(gate Gate, r *located, row uint16) error {
+	if gate == nil || w.t.OnDelete == nil || r.shard.Partition == schema.NullPartition {
 		return nil
 	}
-	isSweep := slices.Contains(w.t.Swept, w.tbl.ID)
 	if at := w.deletedTime(r.rowKey, row); at != replica.AllTimes {
-		return gate.CheckDelete(ctx, at.First, isSweep)
+		return w.t.OnDelete(w.tbl, at.First, at.Last)
 	}
-	return gate.CheckDelete(ctx, w.tbl.ShardEnd(r.shard)-1, isSweep)
+	return w.t.OnDelete(w.tbl, r.shard.Start, w.tbl.ShardEnd(r.shard)-1)
 }

@@ -100,7 +100,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
 			return t.fail(err)
 		}
-		if err := w.checkDelete(ctx, gate, &at, row); err != nil {
+		if err := w.reportDelete(gate, &at, row); err != nil {
 			return t.fail(err)
 		}
 		if len(w.entries.list) > 0 {

@@ -36,9 +36,7 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 		sc, err = t.statement().open(ctx, &s)
 	}
 	if err == nil {
-		if err = t.Snapshot.checkNotDropped(&s); err != nil {
-			err = errors.Join(err, sc.Close())
-		}
+		sc, err = t.Snapshot.allowForDrops(ctx, sc, s)
 	}
 	if err != nil {
 		return nil, t.Snapshot.scanError(s.Table, err)
@@ -75,6 +73,9 @@ func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
 	if err := t.Snapshot.beginRead(ctx); err != nil || t.Snapshot.predates(s.Table) {
 		return false, err
 	}
+	if _, lost := t.Snapshot.lostBy(&s); lost != nil {
+		return false, nil //nolint:nilerr // Scan can put the error off until the rows are needed.
+	}
 	return t.statement().remote().Divisible(&s)
 }
 
@@ -96,7 +97,7 @@ func (t *Txn) AtSites(ctx context.Context, s read.Spec, open func(ctx context.Co
 		err = t.statement().remote().AtSites(ctx, &s, open)
 	}
 	if err == nil {
-		err = t.Snapshot.checkNotDropped(&s)
+		_, err = t.Snapshot.lostBy(&s)
 	}
 	return t.Snapshot.scanError(s.Table, err)
 }

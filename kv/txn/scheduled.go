@@ -33,11 +33,14 @@ const (
 )
 
 // TimestampAt returns the timestamp at which a reader sees what was committed up to the end of a time's millisecond. It
-// may not have been handed out yet.
-func (db *DB) TimestampAt(ctx context.Context, t time.Time) (schema.Timestamp, error) {
+// may not have been handed out yet. isRelative says that the time is the present minus an interval; see tso.Ago.
+func (db *DB) TimestampAt(ctx context.Context, t time.Time, isRelative bool) (schema.Timestamp, error) {
 	moment := tso.LastOfMillisecond(t)
 	if db.opts.Cluster.View().Level() < cluster.LevelLagMarks {
 		return moment, nil
+	}
+	if isRelative {
+		moment = tso.Ago(moment)
 	}
 	ts, err := db.opts.Oracle.Before(ctx, moment)
 	return ts, txnerr.FromGroup(err)

@@ -45,8 +45,8 @@ type Txn struct {
 
 	Locking
 	Bypass Bypass
-	// Swept lists the tables from which the running statement deletes rows for their age.
-	Swept []schema.TableID
+	// OnDelete, unless nil, is told that a table with a Gate loses a row whose time lies in [first, last].
+	OnDelete func(t *schema.Table, first, last int64) error
 	// IsExempt, unless nil, reports whether the transaction may exceed the MaxSize of a table.
 	IsExempt func(*schema.Table) bool
 	// added has the bytes that it has added to each storage with a MaxSize, since it was last rolled back in part.

@@ -35,11 +35,8 @@ type statementState struct {
 	nextID int
 	// writtenRollups has the continuous aggregates whose rows the statement changes.
 	writtenRollups []schema.ObjectID
-	// swept has the tables that noteSweep has found.
-	swept []schema.TableID
-	// periods and deletesByAge are as in bound.Statement.
-	periods      map[int]string
-	deletesByAge bool
+	// periods is as in bound.Statement.
+	periods map[int]string
 	// readsCTID says that the statement names the column ctid.
 	readsCTID bool
 	// setsPerRow says that a call of set_config reads columns. A correlated subquery must then run for each row.
@@ -143,8 +140,7 @@ func (b *Binder) Finish(s *bound.Statement) error {
 	if err := b.checkParams(s.Root); err != nil {
 		return err
 	}
-	s.Params, s.NextID, s.Access, s.Locks, s.Swept = b.params, b.nextID, b.Access, b.locks, b.swept
-	s.Periods, s.DeletesByAge = b.periods, b.deletesByAge
+	s.Params, s.NextID, s.Access, s.Locks, s.Periods = b.params, b.nextID, b.Access, b.locks, b.periods
 	if b.readsCTID && s.Root != nil {
 		return logical.CheckCTIDs(s.Root)
 	}

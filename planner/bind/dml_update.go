@@ -380,7 +380,6 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err := b.unusedCTEs(ctes); err != nil {
 		return nil, err
 	}
-	b.noteSweep(c.table, c.node)
 	d := &logical.Delete{Input: c.node, Old: slices.Concat(c.old, c.bucket), Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
 		return nil, err
@@ -392,10 +391,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A consumer that pops due rows gets them early from a fast clock, but loses none.
-	if d.Returning, d.Out = r.exprs, r.out; len(r.out) == 0 {
-		b.noteDeletionByAge(c.node)
-	}
+	d.Returning, d.Out = r.exprs, r.out
 	if err := c.reveal(schema.Delete); err != nil {
 		return nil, err
 	}

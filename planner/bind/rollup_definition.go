@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // RollupDefinition is what AnalyzeRollup finds in the query of a continuous aggregate.
@@ -29,6 +30,8 @@ type RollupDefinition struct {
 	HiddenBucket *schema.Column
 	// Types are those of the query's columns.
 	Types []types.Type
+	// call is that of time_bucket.
+	call expr.Call
 }
 
 func invalidRollup(detail string, args ...any) *sqlerr.Error {
@@ -45,6 +48,10 @@ func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query, isDumped bool) (de
 	if err := checkRollupClauses(q); err != nil {
 		return def, err
 	}
+	return b.analyzeRollupQuery(o, isDumped)
+}
+
+func (b *Binder) analyzeRollupQuery(o *schema.Object, isDumped bool) (def RollupDefinition, err error) {
 	// A continuous aggregate in FROM is bound as its table, so that both kinds of source look alike.
 	b = b.inRollupAnalysis(isDumped)
 	r, err := b.viewQuery(o, nil, &scope{})
@@ -82,8 +89,49 @@ func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query, isDumped bool) (de
 		return def, sqlerr.New(sqlerr.FeatureNotSupported, "continuous aggregate view must include a valid time bucket function").
 			WithHint("Group by time_bucket of a time-partitioned table's time column. That table must not be on the optional side of an outer join.")
 	}
+	def.call = bucket
 	def.Bucket, err = b.bucketArguments(bucket)
 	return def, err
+}
+
+// CheckNestedBuckets refuses a continuous aggregate on another if a bucket of that one can lie in two of its own.
+// The later bucket would then lose rows to the earlier, as March does to February in the week that they share.
+func (b *Binder) CheckNestedBuckets(def RollupDefinition) error {
+	o := b.View().ObjectByID(def.Source)
+	if o == nil || b.Options.Evaluate == nil {
+		return nil
+	}
+	below, err := b.analyzeRollupQuery(o, true)
+	if err != nil {
+		return err
+	}
+	startOf := func(call expr.Call, at vector.Datum) (vector.Datum, error) {
+		call.Args = slices.Clone(call.Args)
+		call.Args[1] = expr.Const{Value: at, T: call.T}
+		return b.Options.Evaluate(call)
+	}
+	// The probes are about 37 days apart, and so meet every month, weekday, hour and season of the years from 2020.
+	first, step := int64(0), int64(257)
+	switch def.call.T.ID {
+	case types.Date:
+		first, step = 7305, 37
+	case types.Timestamp, types.Timestamptz:
+		first, step = 7305*value.Day, 37*value.Day+3_987_654_321
+	case types.Int4, types.Int8:
+		step = max(step, min(def.Bucket.Width.Micros, 1<<24))
+	default:
+	}
+	for i := range int64(100) {
+		upper, err := startOf(def.call, vector.IntDatum(first+i*step))
+		if err != nil {
+			continue // no row can have such a time
+		}
+		if lower, err := startOf(below.call, upper); err == nil && lower != upper {
+			return invalidRollup("Each of its buckets must begin where a bucket of \"%s\" begins.", o.Name).
+				WithHint("Build it on buckets that divide its own, in the same time zone: for example, months on days instead of weeks.")
+		}
+	}
+	return nil
 }
 
 // checkRollupClauses refuses the clauses that make the rows of one bucket depend on other buckets.

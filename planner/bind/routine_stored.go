@@ -47,7 +47,8 @@ func CheckStoredCalls(before, after resolve.Options) error {
 		})
 	}
 	for _, o := range before.View.Rollups() {
-		if !callsFunction(o.Depends) || after.View.ObjectByID(o.ID) == nil {
+		// A new query makes all buckets stale that are not frozen.
+		if now := after.View.ObjectByID(o.ID); !callsFunction(o.Depends) || now == nil || now.Rollup().Revision != o.Rollup().Revision {
 			continue
 		}
 		if err := compare("continuous aggregate "+format.Ident(o.Name), func(b *Binder) error {

@@ -170,7 +170,7 @@ func (b *Binder) tableRef(t *ast.TableRef, sc *scope) (logical.Node, []*item, er
 		virtual = true
 	} else if name, nameErr := b.RelationName(t.Name); nameErr != nil {
 		err = nameErr
-	} else if o := b.FindObject(name, schema.ViewObject, schema.SequenceObject); o != nil {
+	} else if o := b.FindObject(name, schema.ViewObject, schema.SequenceObject); o != nil && !b.namesDumpedRows(t, o) {
 		if t.Sample != nil {
 			return nil, nil, errNoSample(t)
 		}
@@ -488,4 +488,14 @@ func (b *Binder) using(j *logical.Join, names []string, left, right []*item, mer
 		p.Exprs, p.Out = append(p.Exprs, c.Ref()), append(p.Out, c)
 	}
 	return p, nil
+}
+
+// namesDumpedRows reports whether t is how pg_dump reads the frozen rows of a continuous aggregate. The catalog
+// then has a virtual table under the name of the view o.
+func (b *Binder) namesDumpedRows(t *ast.TableRef, o *schema.Object) bool {
+	if !t.Only || o.Rollup() == nil {
+		return false
+	}
+	_, isVirtual := b.Options.Catalog.Table(o.Namespace, o.Name)
+	return isVirtual
 }

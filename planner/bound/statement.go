@@ -42,10 +42,6 @@ type Statement struct {
 	// WrittenRollups lists the continuous aggregates whose rows it changes. Routines is then set too, because
 	// the session runs statements of its own between the rows.
 	WrittenRollups []schema.ObjectID
-	// Swept lists the sources of continuous aggregates from which it deletes all rows before some time.
-	Swept []schema.TableID
-	// DeletesByAge says that it discards the rows before some time that it reads from the clock.
-	DeletesByAge bool
 	// Periods names, by their positions from 0, the parameters whose text must pass policy.CheckUnit.
 	Periods map[int]string
 	// Procedure is set for a CALL of a user-defined procedure. Root computes its arguments.

@@ -131,11 +131,11 @@ func (b *binder) definingQuery(q ast.Query) (*bound.Statement, error) {
 	return b.selectInto(q)
 }
 
-// loadsDump reports whether the session has the setting with which a script of pg_dump begins.
-func (b *binder) loadsDump() bool { return b.Options.Setting != nil && LoadsDump(b.Options.Setting) }
-
-// LoadsDump is binder.loadsDump for a function that returns the session's settings.
-func LoadsDump(setting func(name string) (string, bool)) bool {
-	checks, _ := setting("check_function_bodies")
+// loadsDump reports whether the session may run a script of pg_dump. That only lifts refusals which an old dump would meet.
+func (b *binder) loadsDump() bool {
+	if b.Options.Setting == nil {
+		return false
+	}
+	checks, _ := b.Options.Setting("check_function_bodies")
 	return checks == "off"
 }

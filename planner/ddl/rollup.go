@@ -86,6 +86,11 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 	if err := b.lockRollupSource(c, def.Source); err != nil {
 		return nil, err
 	}
+	if !isDumped { // one that exists already must restore
+		if err := b.CheckNestedBuckets(def); err != nil {
+			return nil, err
+		}
+	}
 	o.View.Rollup = &schema.Rollup{Source: def.Source, Bucket: def.Bucket}
 	o = c.AddObject(o)
 	rows, err := b.rollupRows(o, def)

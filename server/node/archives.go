@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/node/datadir"
 	"github.com/dejaq/fasti/server/service/slicearchive"
 )
@@ -29,7 +30,9 @@ func (n *Node) openArchives(c *coordinator) {
 
 func (n *Node) startArchiveJobs(c *coordinator) {
 	archived := c.catalog.Select(func(t *schema.Table) bool { return t.Archive != "" })
+	paused := c.catalog.Select(policy.RetentionPaused)
 	n.startJobs(&c.closers,
+		vital("retention_health", time.Second, func(context.Context) { n.pausedRetentions.Store(int64(len(paused()))) }),
 		periodic("archive_cleanup", admission.Optional, time.Minute, n.asManager(c.archives.Sweep)),
 		vital("archive_health", archiveHealthEvery, func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, archiveHealthEvery)

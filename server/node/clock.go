@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/dejaq/fasti/kv/replication/tso"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -16,12 +18,15 @@ import (
 // openClock starts to compare this node's clock with those of the others. The first comparison
 // precedes the timestamp oracle, because timestamps can never return from the future.
 func (n *Node) openClock(ctx context.Context) {
-	o := clock.Options{Self: n.self.Node, Own: n.opts.Testing.Clock, Others: n.clockPeers}
+	o := clock.Options{Self: n.self.Node, Own: n.opts.Testing.Clock, Uptime: n.opts.Testing.Uptime, Others: n.clockPeers}
 	if o.Own == nil {
 		o.Own = time.Now
 	}
+	if o.Uptime == nil {
+		o.Uptime = clock.Uptime
+	}
 	var isCopy bool
-	o.LastTrusted, isCopy = n.dir.LastRun()
+	o.Last, isCopy = n.dir.LastRun()
 	n.isCopy.Store(isCopy)
 	if n.peers != nil {
 		o.Call = n.peers.Call
@@ -33,7 +38,8 @@ func (n *Node) openClock(ctx context.Context) {
 		n.clock.Compare(ctx)
 	}
 	n.noteRun()
-	wasWrong, noted := false, time.Now()
+	n.onClose(func(context.Context) error { n.noteRun(); return nil })
+	wasWrong, noted := false, n.clock.Trusted()
 	n.startJobs(&n.closers, vital("clocks", clock.CompareEvery, func(ctx context.Context) {
 		if n.peers != nil {
 			n.clock.Compare(ctx)
@@ -48,10 +54,39 @@ func (n *Node) openClock(ctx context.Context) {
 		if hasStepped && step != 0 {
 			n.log.Warn("this node's clock has jumped; retention and row expiry go by the earlier time", slog.Duration("by", step))
 		}
-		if hasStepped || time.Since(noted) > noteRunEvery {
+		// The monotonic clock would leave out the time that the machine sleeps.
+		if now := n.clock.Trusted(); hasStepped || now.Round(0).Sub(noted) > noteRunEvery {
 			n.noteRun()
-			noted = time.Now()
+			noted = now
 		}
+	}))
+}
+
+// catchUpEvery is how often a node whose timestamps lag behind dates checks whether they may leap.
+const catchUpEvery = 10 * time.Second
+
+// letTimestampsCatchUp brings timestamps back to dates after a doubt. It waits until their leap would cost no
+// table its gc_ttl, because none has been written for that long.
+func (n *Node) letTimestampsCatchUp(c *coordinator) {
+	withHistory := c.catalog.Select(func(t *schema.Table) bool { return t.History > 0 })
+	n.startJobs(&c.closers, vital("timestamps", catchUpEvery, func(ctx context.Context) {
+		if n.clock.Memory().Skipped == 0 {
+			return
+		}
+		tx := c.db.Begin(txn.RepeatableRead)
+		defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }() // it has only read
+		if tx.Statement(ctx) != nil {
+			return // the next run tries again
+		}
+		for _, t := range withHistory() {
+			now := tx.Snapshot.ReadTS()
+			since := now - min(now>>schema.LogicalBits, schema.Timestamp(t.History/1000))<<schema.LogicalBits
+			if changes, err := tx.Snapshot.ChangedSince(ctx, t, math.MinInt64, math.MaxInt64, since); err != nil || changes.Newest() > since {
+				return
+			}
+		}
+		n.clock.CatchUp()
+		n.noteRun()
 	}))
 }
 
@@ -61,7 +96,7 @@ const noteRunEvery = time.Hour
 func (n *Node) noteRun() {
 	n.notingRun.Lock()
 	defer n.notingRun.Unlock()
-	if err := n.dir.NoteRun(n.clock.Trusted(), n.isCopy.Load()); err != nil {
+	if err := n.dir.NoteRun(n.clock.Memory(), n.isCopy.Load()); err != nil {
 		n.log.Warn("failed to store the time", slog.Any("error", err))
 	}
 }
@@ -70,7 +105,7 @@ func (n *Node) noteRun() {
 func (n *Node) clockTroubles() []string {
 	switch step := time.Duration(n.clockStep.Load()).Round(time.Second); {
 	case step > 0:
-		return []string{fmt.Sprintf("this node's clock has jumped ahead by %s; deletion by age follows after an hour, or after fasti.confirm_clock()", step)}
+		return []string{fmt.Sprintf("this node's clock has jumped ahead by %s; retention and row expiry follow after an hour, or after fasti.confirm_clock()", step)}
 	case step < 0:
 		return []string{fmt.Sprintf("this node's clock has been set back by %s", -step)}
 	}

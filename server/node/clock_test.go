@@ -84,16 +84,17 @@ func TestJumpOfOnlyClockDeletesNothing(t *testing.T) {
 	years.Store(1)
 	require.Equal(t, 1, remaining())
 	require.ErrorContains(t, run("SELECT drop_chunks('logs', interval '1 day')"), "clock may be ahead")
-	require.ErrorContains(t, run("INSERT INTO leases VALUES (1, NULL)"), "clock may be ahead")
+	require.NoError(t, run("INSERT INTO leases VALUES (1, NULL); DELETE FROM leases WHERE id IN (1, 2) AND until < now()"))
+	require.ErrorContains(t, run("MERGE INTO logs USING (SELECT now() AS cut) c ON ts < cut WHEN MATCHED THEN DELETE"), "clock may be ahead")
 	for _, old := range []string{
-		"ts < now() - interval '1 day'", "now() - ts > '1 day'", "age(ts) > '1 day'", "ts::date <= current_date - 1 OR ts IS NULL",
+		"ts < now() - interval '1 day'", "NOT ts > now()", "ts BETWEEN '2000-01-01' AND now()", "now() - ts > '1 day'", "age(ts) > '1 day'", "ts::date <= current_date - 1 OR ts IS NULL",
 		"ts IN (SELECT ts FROM logs WHERE ts < clock_timestamp() LIMIT 10)",
 	} {
 		require.ErrorContains(t, run("DELETE FROM logs WHERE "+old), "clock may be ahead", old)
 		require.ErrorContains(t, run("DO $$ BEGIN DELETE FROM logs WHERE "+old+"; END $$"), "clock may be ahead", old)
 		require.NoError(t, run("EXPLAIN DELETE FROM logs WHERE "+old))
 	}
-	require.NoError(t, run("DELETE FROM logs WHERE ts > now() OR ts < '2000-01-01'"))
+	require.NoError(t, run("DELETE FROM logs WHERE ts < '2000-01-01'"))
 	require.NoError(t, run("BEGIN; DELETE FROM logs WHERE ts <= now() RETURNING *; ROLLBACK"))
 	require.Eventually(t, func() bool { return strings.Contains(strings.Join(n.troubles(), "\n"), "jumped ahead") }, time.Minute, pollEvery)
 	require.NoError(t, run("SELECT fasti.confirm_clock()"))

@@ -162,6 +162,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	n.openSamples(c)
 	n.startBackups(c)
 	n.startArchiveJobs(c)
+	n.letTimestampsCatchUp(c)
 	// The scheduler starts last, because a job of add_job runs any SQL in a session of its own.
 	n.startJobs(&c.closers, vital("job_schedules", jobs.TickEvery, c.engine.Jobs.Tick))
 	return nil

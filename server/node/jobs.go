@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/ddl"
@@ -44,17 +45,18 @@ func (n *Node) applyRetention(ctx context.Context, c *coordinator, t *schema.Tab
 	}
 	now, err := n.clock.Confirmed()
 	now = policy.RetentionTime(c.catalog.View(), t, now, c.engine.Rollups.Values.Zones)
+	var spared []read.TimeRange
 	if err == nil && jobs.IsScheduled(ctx) {
-		now, err = c.engine.Rollups.ExpiryTime(ctx, t, now)
+		spared, err = c.engine.Rollups.BeingLoaded(ctx, t, now)
 	}
 	if err != nil {
 		return err
 	}
-	dropped, err := c.db.Retention.Expire(ctx, t.ID, c.catalog.Table, now)
+	dropped, err := c.db.Retention.Expire(ctx, t.ID, c.catalog.Table, now, spared...)
 	if errors.Is(err, txn.ErrBusy) {
 		return sqlerr.New(sqlerr.LockNotAvailable, "could not drop old slices of \"%s\": it is being written", t.Name)
 	}
-	if err == nil && dropped > 0 {
+	if dropped > 0 {
 		n.log.Info("dropped expired slices", slog.String("table", t.Name), slog.Int("shards", dropped))
 	}
 	return err

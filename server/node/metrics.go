@@ -73,6 +73,8 @@ func (n *Node) registerHealthMetrics(reg *prometheus.Registry) {
 	}
 	gauge("fasti_build_info", "1, with the version as a label.", prometheus.Labels{"version": Version}, func() float64 { return 1 })
 	gauge("fasti_troubles", "Number of warnings in /healthz.", nil, func() float64 { return float64(len(n.troubles())) })
+	gauge("fasti_retentions_paused", "Number of tables that drop no slices because their retention is paused.", nil,
+		func() float64 { return float64(n.pausedRetentions.Load()) })
 	gauge("fasti_archives_failing", "Number of tables that drop no slices because their archives fail or make no progress.", nil,
 		func() float64 { return float64(n.waitingArchives.Load()) })
 	gauge("fasti_ready", "1 while the node takes new SQL clients, as /readyz says.", nil, oneIf(n.takesClients))

@@ -92,6 +92,8 @@ type Options struct {
 type Testing struct {
 	// Clock, unless nil, stands in for the machine's clock.
 	Clock func() time.Time
+	// Uptime, unless nil, stands in for clock.Uptime.
+	Uptime func() time.Duration
 	// FS, unless nil, stands in for the machine's file system, except for the metadata.
 	FS store.FS
 	// DirectoryBytes, unless 0, bounds the memory of package directory.
@@ -113,6 +115,8 @@ type Node struct {
 	disowning sync.Mutex
 	// waitingArchives is the number of tables whose slices wait for their archives.
 	waitingArchives atomic.Int64
+	// pausedRetentions is the number of tables whose retention is paused.
+	pausedRetentions atomic.Int64
 	// notingRun guards the file in which the node notes that and the time.
 	notingRun sync.Mutex
 	files     config.FileLimits

@@ -89,7 +89,7 @@ func (n *Node) openRouting() {
 	}
 	r.router = route.New(options)
 	r.oracle = r.router.NewOracle(route.OracleOptions{
-		Clock: n.clock.Trusted, Timeline: n.timeline(), Revision: n.meta.Revision, IsAlive: liveness.IsAlive(n.registry),
+		Clock: n.clock.Steady, Timeline: n.timeline(), Revision: n.meta.Revision, IsAlive: liveness.IsAlive(n.registry),
 		Seen: func() int64 { return max(n.catalog.View().DefinitionsRev(), n.registry.View().ChangedRev()) },
 	})
 	r.judge = liveness.New(liveness.Options{

@@ -43,6 +43,9 @@ func (n *Node) troubles() []string {
 	if waiting := n.waitingArchives.Load(); waiting > 0 { // anybody can read this, so it names no table
 		lines = append(lines, fmt.Sprintf("retention waits for archives that fail or make no progress (tables: %d); see fasti.archives", waiting))
 	}
+	if paused := n.pausedRetentions.Load(); paused > 0 {
+		lines = append(lines, fmt.Sprintf("retention is paused, as after a restore (tables: %d); see retention_paused in fasti.tables", paused))
+	}
 	if !n.meta.Reachable() {
 		lines = append(lines, "the metadata store does not answer: a majority of its members is down or unreachable")
 	}

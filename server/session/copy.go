@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/executor/operator/write"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/protocol/copyio"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
@@ -56,14 +55,14 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 
 // copyRows runs a COPY, commits it if last is set, and returns the number of its rows.
 func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *ast.Copy, last bool, w *pgwire.Writer) (rows int64, err error) {
-	isProvisional := tree.From && !dump.Handles(tree, s.hasRelation) && s.runner.Vars.Values().CopyFromAtomic &&
-		s.runner.MayCopyProvisionally(st) && !ddl.LoadsDump(s.runner.Identity.Setting)
+	isProvisional := tree.From && !dump.Handles(tree, s.runner.Tx.View()) && s.runner.Vars.Values().CopyFromAtomic &&
+		s.runner.MayCopyProvisionally(st) && !s.runner.Vars.Values().IsRestore
 	if !isProvisional {
 		if err := s.runner.Tx.SyncCatalog(ctx); err != nil {
 			return 0, err
 		}
 	}
-	if dump.Handles(tree, s.hasRelation) {
+	if dump.Handles(tree, s.runner.Tx.View()) {
 		rows, err = s.dumpSession().Copy(ctx, tree, w)
 	} else {
 		var options copyio.Options
@@ -126,7 +125,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 	}()
 	for {
 		n, err := s.copyPiece(ctx, plan, source, options, w)
-		if err == nil && n > 0 && ddl.LoadsDump(s.runner.Identity.Setting) {
+		if err == nil && n > 0 && s.runner.Vars.Values().IsRestore {
 			err = s.dumpSession().ProtectLoaded(ctx, plan.Copy.Table.ID)
 		}
 		if rows += n; err != nil {
@@ -359,8 +358,4 @@ func (s *Session) sendCopyRows(e *statement.Execution, out *copyio.Writer, isBin
 	}
 	w.CopyDone()
 	return rows, nil
-}
-
-func (s *Session) hasRelation(namespace, name string) bool {
-	return s.runner.Tx.View().Relation(namespace, name) != 0
 }

@@ -100,8 +100,6 @@ type Session struct {
 // Clock is a node's time, checked against jumps and against other nodes.
 type Clock interface {
 	Now() time.Time
-	// CheckClock returns an error unless an instant has certainly come.
-	CheckClock(at time.Time) error
 }
 
 // Now returns the present time of the session.

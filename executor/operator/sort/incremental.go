@@ -26,7 +26,7 @@ type Incremental struct {
 
 // NewIncremental returns the operator of n, which says how its input is cut.
 func NewIncremental(input op.Operator, in []types.Type, n *physical.Sort) (*Incremental, error) {
-	s := &Incremental{pieces: pieces{input: input}}
+	s := &Incremental{pieces: pieces{input: input, readsScan: isScan(n.Input)}}
 	var prefix []expr.Expr
 	for _, k := range n.Keys[:n.Presorted] {
 		prefix = append(prefix, k.Expr)
@@ -45,6 +45,20 @@ func NewIncremental(input op.Operator, in []types.Type, n *physical.Sort) (*Incr
 		s.sort.choose(s)
 	}
 	return s, err
+}
+
+func isScan(n physical.Node) bool {
+	if g, ok := n.(*physical.Gather); ok {
+		n = g.Input
+	}
+	_, ok := n.(*physical.Scan)
+	return ok
+}
+
+// windowError is the error of a scan that has returned its last window whole, but lacks the next one.
+type windowError interface {
+	error
+	FollowsWholeWindow()
 }
 
 // Wanted implements op.Keep. It judges each batch alone: it may be of the next piece, whose first one is read
@@ -117,6 +131,10 @@ type pieces struct {
 	input op.Operator
 	ended bool   // the input is at its end
 	seq   uint64 // of the piece
+	// readsScan says that no operator holds rows back between a scan and this one. A windowError is then
+	// put off until the rows of the last piece have not sufficed.
+	readsScan bool
+	putOff    error
 
 	next   *vector.Batch // begins the next piece; nil when it has not been read
 	begun  bool          // a row of the piece has been given
@@ -134,6 +152,7 @@ type pieces struct {
 // Open opens the input.
 func (p *pieces) Open(q *op.Context) error {
 	p.q, p.next, p.ended, p.begun, p.cut, p.seq = q, nil, false, false, false, 0
+	p.putOff = nil
 	return p.input.Open(q)
 }
 
@@ -149,11 +168,15 @@ func (p *pieces) Next() (*vector.Batch, error) {
 	b := p.next
 	p.next = nil
 	if b == nil {
-		if p.ended {
-			return nil, nil
+		if p.ended || p.putOff != nil {
+			return nil, p.putOff
 		}
 		var err error
 		if b, err = p.input.Next(); err != nil {
+			if _, ok := errors.AsType[windowError](err); ok && p.readsScan && len(p.keys) == 0 {
+				p.putOff = err
+				return nil, nil
+			}
 			return nil, err
 		}
 		if b == nil {

@@ -1,9 +1,7 @@
 package write
 
 import (
-	"math"
 	"slices"
-	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -75,17 +73,13 @@ func (e *expiredRows) among(q *op.Context, locators *vector.Vector, n int) ([]ui
 	if err != nil {
 		return nil, nil, err
 	}
-	deadlines, latest := rows.Cols[e.ttl.Column], int64(math.MinInt64)
+	deadlines := rows.Cols[e.ttl.Column]
 	for _, i := range e.held {
 		if !deadlines.IsNull(int(i)) && deadlines.Int(int(i)) <= reached {
-			e.expired, latest = append(e.expired, i), max(latest, deadlines.Int(int(i)))
+			e.expired = append(e.expired, i)
 		}
 	}
-	// Hiding a row by a wrong clock can be taken back, but giving away its key cannot.
-	if clock := q.Session.Clock; clock != nil && len(e.expired) > 0 {
-		err = clock.CheckClock(time.UnixMicro(e.ttl.UnixMicros(latest)))
-	}
-	return e.expired, rows, err
+	return e.expired, rows, nil
 }
 
 // freeKeys deletes the expired rows that hold a unique key of a row in b, which is about to be

@@ -48,7 +48,13 @@ func (o *Oracle) KeepTimeline(t Timeline) { o.line.Timeline = t }
 
 // era is a period in which timestamps were ahead of dates by Offset. It lasts until the next one. All times in
 // this file are milliseconds, and are those of timestamps unless they are called dates.
-type era struct{ From, Offset int64 }
+type era struct {
+	From, Offset int64
+	// Leap is how far timestamps have leapt at its start.
+	Leap int64 `json:",omitzero"`
+	// Resumed is the first timestamp of a term that began with the era, or 0. Any time may have passed before it.
+	Resumed schema.Timestamp `json:",omitzero"`
+}
 
 // stop is a period in which a booking may have stopped the clock.
 type stop struct{ From, To int64 }
@@ -70,6 +76,9 @@ type timeline struct {
 	record
 	// inherited is the time at which the present term began. The marks of lag.go cover the later stops.
 	inherited int64
+	// resumed is the first timestamp of the term until its first observation. lastPace is the pace at the last one.
+	resumed  schema.Timestamp
+	lastPace int64
 	// saving keeps the saves in order, and isUnsaved says that the last one has failed or is yet to come.
 	saving    sync.Mutex
 	isUnsaved atomic.Bool
@@ -111,9 +120,10 @@ func (o *Oracle) observe(now, elapsed int64) {
 		t.Eras = []era{{}}
 	}
 	if change := offset - t.Eras[len(t.Eras)-1].Offset; max(change, -change) > maxStep.Milliseconds()/2 {
-		t.Eras = append(t.Eras[max(0, len(t.Eras)+1-maxEras):], era{now, offset})
+		t.Eras = append(t.Eras[max(0, len(t.Eras)+1-maxEras):], era{now, offset, now - elapsed - t.lastPace, t.resumed})
 		t.isUnsaved.Store(true)
 	}
+	t.resumed, t.lastPace = 0, now-elapsed
 	t.mu.Unlock()
 	if t.isUnsaved.Swap(false) && o.ctx.Err() == nil {
 		o.wg.Go(func() { o.saveTimeline(o.ctx) })
@@ -157,14 +167,16 @@ func (o *Oracle) resumeTimeline(ctx context.Context, bound uint64) error {
 		}
 	}
 	now := o.now().UnixMilli()
-	if millisOf(bound) > now+MaxAhead.Milliseconds() {
+	// Timestamps go on from the bound at once, unless they are about to meet the dates there.
+	lagsDates := t.Date != nil && t.Date().UnixMilli() > now+MaxAhead.Milliseconds()
+	if millisOf(bound) > now+MaxAhead.Milliseconds() || lagsDates && millisOf(bound) > now {
 		now = millisOf(bound)
 	}
 	t.pace.Store(now - time.Since(t.base).Milliseconds())
 	t.observed.Store(math.MinInt32)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.record, t.inherited = stored, now
+	t.record, t.inherited, t.resumed, t.lastPace = stored, now, schema.Timestamp(bound), t.pace.Load()
 	if n := len(t.Stops); n > 0 && t.Stops[n-1].To > now { // a crash has left it open
 		t.Stops[n-1].To = now
 		t.isUnsaved.Store(true)
@@ -211,30 +223,76 @@ func withRoom(stops []stop) []stop {
 	return slices.Delete(stops, closest-1, closest)
 }
 
-// momentOf converts a date in the form of LastOfMillisecond to the timestamp that the clock stood for then. It may
-// return Stopped or Ambiguous. now is the present.
+// Ago marks a result of LastOfMillisecond as the present minus an interval. Before then measures that interval
+// in the time that has passed, and leaves out the steps of the clock. An earlier release ignores the mark.
+func Ago(moment schema.Timestamp) schema.Timestamp { return moment &^ 1 }
+
+// momentOf converts a date in the form of LastOfMillisecond or Ago to the timestamp that the clock stood for
+// then. It may return Stopped or Ambiguous. now is the present.
 func (t *timeline) momentOf(date schema.Timestamp, now int64) schema.Timestamp {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at := millisOf(uint64(date))
-	if len(t.Eras) > 1 {
-		var found []int64
-		for i, e := range t.Eras {
-			end := now + MaxAhead.Milliseconds()
-			if i+1 < len(t.Eras) {
-				end = t.Eras[i+1].From
-			}
-			if e.From <= at+e.Offset && at+e.Offset < end {
-				found = append(found, at+e.Offset)
-			}
-		}
-		if len(found) != 1 {
-			return Ambiguous
-		}
-		at = found[0]
+	moment := LastOfMillisecond(time.UnixMilli(millisOf(uint64(date))))
+	switch {
+	case len(t.Eras) <= 1:
+	case date == Ago(date):
+		moment = t.walkBack(millisOf(uint64(date)))
+	default:
+		moment = t.findDate(millisOf(uint64(date)), now)
 	}
+	at := millisOf(uint64(moment))
 	if slices.ContainsFunc(t.Stops, func(s stop) bool { return s.From <= at && at < min(s.To, t.inherited) }) {
 		return Stopped
 	}
-	return LastOfMillisecond(time.UnixMilli(at))
+	return moment
+}
+
+// downtime returns the dates [from, to) before the era i at which no oracle ran. There may be none.
+func (t *timeline) downtime(i int) (from, to int64) {
+	e := t.Eras[i]
+	if to = e.From - e.Offset; e.Resumed == 0 || i == 0 {
+		return to, to
+	}
+	return millisOf(uint64(e.Resumed)) - t.Eras[i-1].Offset, to
+}
+
+// findDate returns the only timestamp that belongs to a date, or Ambiguous.
+func (t *timeline) findDate(date, now int64) schema.Timestamp {
+	var found []schema.Timestamp
+	for i, e := range t.Eras {
+		end := now + MaxAhead.Milliseconds()
+		if i+1 < len(t.Eras) {
+			if end = t.Eras[i+1].From; t.Eras[i+1].Resumed != 0 {
+				end = millisOf(uint64(t.Eras[i+1].Resumed))
+			} else {
+				end -= t.Eras[i+1].Leap
+			}
+		}
+		if e.From <= date+e.Offset && date+e.Offset < end {
+			found = append(found, LastOfMillisecond(time.UnixMilli(date+e.Offset)))
+		} else if from, to := t.downtime(i); from <= date && date < to {
+			found = append(found, e.Resumed-1) // nothing has changed while the node was off
+		}
+	}
+	if len(found) != 1 {
+		return Ambiguous
+	}
+	return found[0]
+}
+
+// walkBack returns the timestamp of a date by the present clock, which earlier eras may have shown differently.
+func (t *timeline) walkBack(date int64) schema.Timestamp {
+	i := len(t.Eras) - 1
+	for ; i > 0 && date < t.Eras[i].From-t.Eras[i].Offset; i-- {
+		e := t.Eras[i]
+		switch from, to := t.downtime(i); {
+		case e.Resumed == 0:
+			date -= e.Leap - (e.Offset - t.Eras[i-1].Offset) // the step of the clock
+		case from > to: // it was set back, by at least so much
+			date += from - to
+		case date >= from:
+			return e.Resumed - 1
+		}
+	}
+	return LastOfMillisecond(time.UnixMilli(date + t.Eras[i].Offset))
 }

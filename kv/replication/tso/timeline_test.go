@@ -66,3 +66,60 @@ func TestTimeline(t *testing.T) {
 		require.Equal(t, millisOf(uint64(second)), millisOf(uint64(before(once))))
 	})
 }
+
+// Timestamps that do not follow a step or a stop of days still serve intervals and dates. An interval leaves
+// out steps in both directions, and a time at which the node was off shows its last state.
+func TestIntervalsAcrossGaps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		var step, leap atomic.Int64
+		var saved atomic.Value
+		date, fs := func() time.Time { return time.Now().Add(time.Duration(step.Load())) }, store.MemFS()
+		start := func(epoch uint64) *node {
+			n := open(t, fs, epoch, func() time.Time { return time.Now().Add(time.Duration(leap.Load())) })
+			n.KeepTimeline(Timeline{
+				Date: date,
+				Load: func(context.Context) ([]byte, error) { record, _ := saved.Load().([]byte); return record, nil },
+				Save: func(_ context.Context, record []byte) error { saved.Store(record); return nil },
+			})
+			return n
+		}
+		n := start(1)
+		minute := func() schema.Timestamp {
+			_, _, err := n.Now(t.Context(), 1)
+			require.NoError(t, err)
+			time.Sleep(time.Minute)
+			ts, _, err := n.Now(t.Context(), 1)
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+			return ts
+		}
+		ago := func(d time.Duration) schema.Timestamp {
+			ts, err := n.Before(t.Context(), Ago(LastOfMillisecond(date().Add(-d))))
+			require.NoError(t, err)
+			return ts
+		}
+		first := minute()
+		step.Add(int64(-day))
+		minute()
+		step.Add(int64(3 * day))
+		minute()
+		leap.Store(step.Load())
+		last := minute()
+		require.Equal(t, millisOf(uint64(first)), millisOf(uint64(ago(3*time.Minute+4*time.Second))))
+		synctest.Wait()
+		n.close(t)
+
+		step.Add(int64(3 * day))
+		n = start(2)
+		defer n.close(t)
+		resumed, _, err := n.Now(t.Context(), 1)
+		require.NoError(t, err)
+		minute()
+		require.Equal(t, resumed-1, ago(10*time.Minute))
+		require.Less(t, ago(3*day+2*time.Minute), last)
+		ts, err := n.Before(t.Context(), LastOfMillisecond(date().Add(-day)))
+		require.NoError(t, err)
+		require.Equal(t, resumed-1, ts)
+	})
+}

@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,9 +60,56 @@ func NewSlices(o SlicesOptions) *Slices {
 // It waits for the transactions that write the table, but not longer than
 // others would have to wait behind it, and gives up with ErrBusy then. Readers with an
 // older snapshot fail if they need the rows that go.
-func (r *Slices) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
-	ids, err := r.remove(ctx, id, current, removal{times: func(t *schema.Table) read.TimeRange { return expiredTimes(t, now) }, filter: r.expiryFilter.Load(), mayBePartial: true})
-	return len(ids), err
+//
+// The slices with spared times stay, and so do those of a HeldError, which Expire then returns.
+func (r *Slices) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time, spared ...read.TimeRange) (removed int, failure error) {
+	gaps := without(read.TimeRange{Lo: math.MinInt64, Hi: math.MaxInt64}, spared)
+	for retries := 0; len(gaps) > 0; gaps = gaps[1:] {
+		gap := gaps[0]
+		ids, err := r.remove(ctx, id, current, removal{filter: r.expiryFilter.Load(), mayBePartial: true, times: func(t *schema.Table) read.TimeRange {
+			return read.TimeRange{Lo: gap.Lo, Hi: max(gap.Lo, min(gap.Hi, expiredTimes(t, now).Hi))}
+		}})
+		removed, failure = removed+len(ids), cmp.Or(failure, err)
+		held, isHeld := errors.AsType[*HeldError](err)
+		if err != nil && !isHeld {
+			break
+		}
+		if isHeld && retries < maxHeldRetries {
+			if rest := without(gap, held.Times); !slices.Contains(rest, gap) {
+				gaps, retries = append(gaps, rest...), retries+1
+			}
+		}
+	}
+	return removed, failure
+}
+
+// maxHeldRetries bounds how often one call of Expire goes on after a HeldError.
+const maxHeldRetries = 16
+
+// HeldError is the error of a DropHook that has failed only for some times.
+type HeldError struct {
+	// Times are in ascending order.
+	Times []read.TimeRange
+	Cause error
+}
+
+func (e *HeldError) Error() string { return e.Cause.Error() }
+
+// Unwrap returns the Cause.
+func (e *HeldError) Unwrap() error { return e.Cause }
+
+// without returns the parts of a range that lie outside some others, which are in ascending order.
+func without(whole read.TimeRange, others []read.TimeRange) (parts []read.TimeRange) {
+	for _, x := range others {
+		if end := min(x.Lo, whole.Hi); whole.Lo < end {
+			parts = append(parts, read.TimeRange{Lo: whole.Lo, Hi: end})
+		}
+		whole.Lo = max(whole.Lo, x.Hi)
+	}
+	if whole.Lo < whole.Hi {
+		parts = append(parts, whole)
+	}
+	return parts
 }
 
 // DropSlices removes the slices of a table that lie in [from, before), in µs as its time

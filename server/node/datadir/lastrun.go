@@ -4,31 +4,32 @@ import (
 	"encoding/json"
 	"os"
 	"syscall"
-	"time"
+
+	"github.com/dejaq/fasti/server/service/clock"
 )
 
 const lastRunFile = "LASTRUN"
 
 // lastRun describes when and where a node has last used a directory.
 type lastRun struct {
-	Time time.Time `json:"time"`
+	clock.Memory
 	// Inode is that of the directory. A copy has another one.
 	Inode uint64 `json:"inode"`
 }
 
 // LastRun returns what NoteRun has stored, and whether the directory has been copied since. Without a readable
-// record, the time is zero.
-func (d *Dir) LastRun() (at time.Time, isCopy bool) {
+// record, the memory is zero.
+func (d *Dir) LastRun() (_ clock.Memory, isCopy bool) {
 	var last lastRun
 	if content, err := os.ReadFile(d.Sub(lastRunFile)); err != nil || json.Unmarshal(content, &last) != nil {
-		return time.Time{}, false
+		return clock.Memory{}, false
 	}
-	return last.Time, last.Inode != d.inode()
+	return last.Memory, last.Inode != d.inode()
 }
 
 // NoteRun records that the node runs at a time. With isCopy, the directory goes on counting as a copy.
-func (d *Dir) NoteRun(at time.Time, isCopy bool) error {
-	last := lastRun{Time: at}
+func (d *Dir) NoteRun(at clock.Memory, isCopy bool) error {
+	last := lastRun{Memory: at}
 	if !isCopy {
 		last.Inode = d.inode()
 	}

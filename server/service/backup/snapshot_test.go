@@ -13,7 +13,7 @@ import (
 func TestSignatureCoversExpiry(t *testing.T) {
 	snapshot := &Snapshot{Cluster: &cluster.View{}}
 	expiring := func(unit int64) *schema.Table {
-		return &schema.Table{Indexes: []schema.Index{{Purpose: schema.TTLIndex, Unit: unit, Keys: make([]schema.IndexKey, 1)}}}
+		return &schema.Table{Columns: make([]schema.Column, 1), Indexes: []schema.Index{{Purpose: schema.TTLIndex, Unit: unit, Keys: make([]schema.IndexKey, 1)}}}
 	}
 	seconds := snapshot.Signature(expiring(1e6))
 	require.Equal(t, seconds, snapshot.Signature(expiring(1e6)))

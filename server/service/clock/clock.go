@@ -30,8 +30,10 @@ type Options struct {
 	Self schema.NodeID
 	// Own is the machine's clock.
 	Own func() time.Time
-	// LastTrusted is a recent result of Clock.Trusted from the node's last run, or zero.
-	LastTrusted time.Time
+	// Uptime is the function of that name. If it is nil, the machine never sleeps.
+	Uptime func() time.Duration
+	// Last is a recent result of Clock.Memory from the node's last run, or zero.
+	Last Memory
 	// Others returns the other nodes of the cluster that can answer when they run.
 	Others func() []schema.NodeID
 	// Call is wire.Network's.
@@ -41,8 +43,8 @@ type Options struct {
 // Clock is a node's time, checked against the other nodes. It is safe for concurrent use.
 type Clock struct {
 	opts Options
-	// base is the origin of the monotonic clock.
-	base time.Time
+	// The start of watch is called the base.
+	watch stopwatch
 	// middle is nil without readings.
 	middle atomic.Pointer[middle]
 	trust  trust
@@ -53,7 +55,7 @@ type Clock struct {
 
 // reading is another node's clock.
 type reading struct {
-	// atBase is what it would have shown at Clock.base, in µs since the Unix epoch.
+	// atBase is what it would have shown at the base, in µs since the Unix epoch.
 	atBase int64
 	missed int
 }
@@ -69,7 +71,8 @@ type middle struct {
 
 // New returns a Clock that has no readings yet.
 func New(o Options) *Clock {
-	c := &Clock{opts: o, base: time.Now(), readings: map[schema.NodeID]reading{}}
+	c := &Clock{opts: o, readings: map[schema.NodeID]reading{}}
+	c.watch.start(o.Uptime)
 	c.beginTrust()
 	return c
 }
@@ -90,7 +93,7 @@ func (c *Clock) Now() time.Time {
 // side, by the delay of an answer. They follow a jump of another node's clock at the next comparison.
 func (c *Clock) Range() (slowest, fastest time.Time) {
 	m := c.middle.Load()
-	elapsed := time.Since(c.base).Microseconds() // first, so that a pause cannot make the result late
+	elapsed := c.watch.elapsed() // first, so that a pause cannot make the result late
 	now := c.Now()
 	if m == nil {
 		return now, now
@@ -129,15 +132,21 @@ func (c *Clock) Skew() time.Duration {
 	return own.Sub(now)
 }
 
+func (c *Clock) own() time.Time {
+	now := c.opts.Own()
+	c.watch.noticeSleep(now)
+	return now
+}
+
 func (c *Clock) read(m *middle) (now, own time.Time) {
 	if m == nil {
-		own = c.opts.Own()
+		own = c.own()
 		return own, own
 	}
 	// The process may be paused between two lines, so the clock is read between two monotonic instants.
-	before := time.Since(c.base).Microseconds()
-	own = c.opts.Own()
-	after := time.Since(c.base).Microseconds()
+	before := c.watch.elapsed()
+	own = c.own()
+	after := c.watch.elapsed()
 	switch us := own.UnixMicro(); {
 	case us-after-tolerance.Microseconds() > m.to:
 		return time.UnixMicro(m.to + after), own
@@ -209,7 +218,7 @@ func (c *Clock) update(change func()) {
 }
 
 func (c *Clock) message() []byte {
-	return binary.AppendVarint(binary.AppendUvarint(nil, uint64(c.opts.Self)), c.opts.Own().UnixMicro())
+	return binary.AppendVarint(binary.AppendUvarint(nil, uint64(c.opts.Self)), c.own().UnixMicro())
 }
 
 func (c *Clock) decode(message []byte) (schema.NodeID, reading, bool) {
@@ -218,5 +227,5 @@ func (c *Clock) decode(message []byte) (schema.NodeID, reading, bool) {
 		return 0, reading{}, false
 	}
 	us, n := binary.Varint(message[n:])
-	return schema.NodeID(node), reading{atBase: us - time.Since(c.base).Microseconds()}, n > 0
+	return schema.NodeID(node), reading{atBase: us - c.watch.elapsed()}, n > 0
 }

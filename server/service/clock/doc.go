@@ -8,9 +8,10 @@
 // Of an even number of clocks the earlier median decides about deleting, which can be made up for later.
 // A node that hears no other node of its cluster deletes nothing by age.
 //
-// A node without others has only its monotonic clock, and the time that it stored when it ran last. It follows
-// a step backward at once, and a step forward only after [Probation] or [Clock.Confirm] (trust.go). Timestamps
-// follow that trusted time, but never a step backward; see package tso.
+// A node without others has only its uptime, which counts sleep too, and the time that it stored when it ran
+// last. It follows a step backward at once, and a step forward only after [Probation] or [Clock.Confirm] (trust.go).
+// Such a doubt delays the background jobs that delete by age. It stops a statement only beyond [MaxHoliday].
+// Timestamps follow [Clock.Steady], but never a step backward; see package tso.
 //
 // # Format
 //

@@ -33,7 +33,7 @@ func TestTrust(t *testing.T) {
 		c.Confirm()
 		expect(0, 0)
 
-		o.LastTrusted, offset = c.Trusted(), maxDowntime
+		o.Last, offset = c.Memory(), maxDowntime
 		c = New(o)
 		expect(maxDowntime, maxDowntime)
 		offset = year
@@ -41,5 +41,50 @@ func TestTrust(t *testing.T) {
 		expect(0, year)
 		c.Confirm()
 		expect(year, year)
+	})
+}
+
+// Sleep is no step. A step that is believed moves the trusted time, but the steady one only when it may catch up.
+func TestSleepAndSteadyTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slept, step time.Duration
+		start := time.Now()
+		c := New(Options{
+			Own: func() time.Time { return time.Now().Add(slept + step) }, Uptime: func() time.Duration { return time.Since(start) + slept },
+			Others: func() []schema.NodeID { return nil },
+		})
+		slept = year
+		require.Equal(t, year, time.Until(c.Trusted()))
+		require.Zero(t, c.Review())
+		step = time.Minute
+		require.Equal(t, step, c.Review())
+		c.Confirm()
+		require.Equal(t, []time.Duration{year + step, year}, []time.Duration{time.Until(c.Trusted()), time.Until(c.Steady())})
+		c.CatchUp()
+		require.Equal(t, year+step, time.Until(c.Steady()))
+	})
+}
+
+// The probation adds up over short runs, unless the clock steps again between them.
+func TestProbationOutlastsRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var offset time.Duration
+		o := Options{Own: func() time.Time { return time.Now().Add(offset) }, Others: func() []schema.NodeID { return nil }}
+		doubtAfter := func(off time.Duration) time.Duration {
+			offset += off
+			c := New(o)
+			time.Sleep(Probation / 4)
+			step := c.Review()
+			o.Last = c.Memory()
+			return step
+		}
+		const weekend = 3 * maxDowntime
+		require.Zero(t, doubtAfter(0))
+		require.Equal(t, weekend, doubtAfter(weekend))
+		require.Equal(t, weekend+Probation/4, doubtAfter(Probation/4))
+		require.Zero(t, doubtAfter(0))
+		require.Equal(t, weekend, doubtAfter(weekend))
+		require.Equal(t, weekend, doubtAfter(weekend), "the first weekend is believed")
+		require.Equal(t, weekend+year, doubtAfter(year))
 	})
 }

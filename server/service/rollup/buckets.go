@@ -1,10 +1,14 @@
 package rollup
 
 import (
+	"context"
 	"math"
+	"time"
 
 	"github.com/dejaq/fasti/executor/eval/builtin/datetime"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/value"
@@ -158,6 +162,24 @@ func instantOf(t *schema.Table, unixMicros int64) int64 {
 // present returns the clock's time in the µs by which the slices of t count.
 func (s *Service) present(t *schema.Table) int64 {
 	return instantOf(t, t.Present(s.Clock()).UnixMicro())
+}
+
+// presentByRows is present, except for local times in an unknown zone. Those may be up to 14 hours
+// ahead of UTC, which the table's newest row then shows.
+func (s *Service) presentByRows(ctx context.Context, t *schema.Table) (now int64, _ error) {
+	if now = s.present(t); t.Zone != "" || !t.Columns[t.Time].IsLocal() || s.Catalog.Table(t.ID) == nil {
+		return now, nil
+	}
+	ahead := timesOf(t, now, now+(14*time.Hour).Microseconds())
+	err := s.atPresent(ctx, func(present *txn.Txn) error {
+		newest, err := s.aggregate(ctx, present, t, "max("+timeColumn(t)+")", ahead)
+		if err == nil && !newest.Null {
+			places := layout.Of(t)
+			now = places.Micros(newest.I)
+		}
+		return err
+	})
+	return now, err
 }
 
 // TimeAt returns the first value of the time column of t that is not before an instant, which is

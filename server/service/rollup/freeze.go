@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -55,29 +57,30 @@ func (s *Service) Droppable(t *schema.Table, from, before int64, shards []schema
 // and maxLoadingPause bounds that time.
 const loadingIntervals, maxLoadingPause = 10, time.Hour
 
-// ExpiryTime returns the time by which a scheduled run applies the retention of t. That is now, unless rows
-// beyond the retention have just been written. Their buckets would freeze halfway through a load in batches.
-func (s *Service) ExpiryTime(ctx context.Context, t *schema.Table, now time.Time) (time.Time, error) {
+// BeingLoaded returns the times that a scheduled run of the retention of t spares, because rows beyond the
+// retention have just been written there. Their buckets would freeze halfway through a load in batches.
+func (s *Service) BeingLoaded(ctx context.Context, t *schema.Table, now time.Time) (spared []read.TimeRange, err error) {
 	job, hasJob := policy.Get(t, schema.JobRetention)
 	retained := instantOf(t, t.RetainedFrom(now))
-	if !hasJob || s.gateOf(t) == nil || len(s.DB.Retention.List(t, math.MinInt64, retained)) == 0 {
-		return now, nil
+	if !hasJob || !s.IsSource(t.ID) || len(s.DB.Retention.List(t, math.MinInt64, retained)) == 0 {
+		return nil, nil
 	}
 	// Rows that arrive on time have been unchanged for the whole retention, so they are never spared.
 	pause := min(maxLoadingPause.Microseconds(), t.Retention/2)
 	if job.Every.Months == 0 && job.Every.Days == 0 {
 		pause = min(pause, multiplySaturating(job.Every.Micros, loadingIntervals))
 	}
-	spared := retained
-	err := s.atPresent(ctx, func(present *txn.Txn) error {
+	err = s.atPresent(ctx, func(present *txn.Txn) error {
 		since := present.Snapshot.ReadTS() - min(present.Snapshot.ReadTS(), schema.Timestamp(pause/1000)<<schema.LogicalBits)
 		changes, err := present.Snapshot.ChangedSince(ctx, t, math.MinInt64, retained, since)
-		if i := slices.IndexFunc(changes.Ranges, func(c txn.ChangedRange) bool { return c.Newest > since }); i >= 0 {
-			spared = changes.Ranges[i].Lo
+		for _, c := range changes.Ranges {
+			if c.Newest > since {
+				spared = append(spared, read.TimeRange{Lo: c.Lo, Hi: c.Hi})
+			}
 		}
 		return err
 	})
-	return time.UnixMicro(addSaturating(now.UnixMicro(), addSaturating(spared, -retained))), err
+	return spared, err
 }
 
 // drop describes the slices that a table is about to lose.
@@ -89,7 +92,7 @@ type drop struct {
 	past span
 }
 
-func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID) *drop {
+func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID, now int64) *drop {
 	d := &drop{table: t, past: allTimes(t.Columns[t.Time].Type.ID)}
 	first, end := int64(math.MaxInt64), int64(math.MinInt64)
 	hasRows := func(id schema.ShardID) bool { return !id.Index() } // shards that only hold keys may be far from the rows
@@ -103,7 +106,6 @@ func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID) *drop {
 	keepsOlder := slices.ContainsFunc(s.DB.Retention.List(t, math.MinInt64, first), hasRows)
 	// A table that loses its oldest slices although they lie in the future does not go by the clock.
 	// It may hold a simulation, for example.
-	now := s.present(t)
 	hasOwnTime := t.UnitUnknown || first > now && !keepsOlder && slices.ContainsFunc(s.DB.Retention.List(t, end, math.MaxInt64), hasRows)
 	if !hasOwnTime {
 		d.past = timesOf(t, math.MinInt64, now)
@@ -118,8 +120,14 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 	if err := s.DB.Sync(ctx); err != nil {
 		return err
 	}
-	d := s.describeDrop(t, shards)
-	view := s.Catalog.View()
+	view, now := s.Catalog.View(), s.present(t)
+	if len(affectedBy(view, t)) > 0 {
+		var err error
+		if now, err = s.presentByRows(ctx, t); err != nil {
+			return err
+		}
+	}
+	d := s.describeDrop(t, shards, now)
 	for _, o := range affectedBy(view, t) {
 		if o == nil || len(d.times) == 0 {
 			continue
@@ -134,7 +142,7 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 			if err = s.update(ctx, o.ID, 1, func(c *change) error { return c.holdQuery(ctx) }); err != nil {
 				break
 			}
-			_, err = s.refreshAll(ctx, o.ID, r.buckets.covering(d.times.hull()).intersect(r.buckets.inside(d.past)), t)
+			err = s.refreshFor(ctx, r, d)
 		}
 		if err != nil && !errors.Is(err, errDropped) {
 			return err
@@ -144,6 +152,27 @@ func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []sche
 		return nil
 	}
 	return s.invalidateJoiners(ctx, view, t)
+}
+
+// refreshFor stores the stale buckets that a drop is about to freeze. If that fails, for example for want of
+// space, the error says which slices must stay, so that the others can go.
+func (s *Service) refreshFor(ctx context.Context, r *rollup, d *drop) error {
+	times := r.buckets.covering(d.times.hull()).intersect(r.buckets.inside(d.past))
+	_, err := s.refreshAll(ctx, r.view.ID, times, d.table)
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	held, places := &txn.HeldError{Cause: err}, layout.Of(d.table)
+	if s.update(ctx, r.view.ID, 1, func(c *change) error {
+		held.Times = nil
+		for _, x := range c.staleIn(times) {
+			held.Times = append(held.Times, read.TimeRange{Lo: places.Micros(x.from), Hi: addSaturating(places.Micros(x.to), 1)})
+		}
+		return nil
+	}) != nil {
+		return err
+	}
+	return held
 }
 
 // Joiners returns the continuous aggregates that read t other than as their source.

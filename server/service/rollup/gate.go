@@ -19,7 +19,7 @@ import (
 )
 
 // This file refuses the writes to a source that would lose data unnoticed: a new or changed row that a frozen bucket
-// would not count, and a DELETE that would erase buckets which TimescaleDB keeps.
+// would not count, and a TRUNCATE that would erase buckets which TimescaleDB keeps. purge.go deals with DELETE.
 
 // gate is the txn.Gate of a table that has continuous aggregates.
 type gate struct {
@@ -34,7 +34,7 @@ type gate struct {
 // limits is what a gate has read about its continuous aggregates.
 type limits struct {
 	// shardsRev is the cluster's revision from before the read. A bucket freezes only together with a change
-	// of shards, and a row for a dropped slice needs a new shard, so the limits hold as long as that revision.
+	// of shards or of a descriptor, and a row for a dropped slice needs a new shard, so the limits hold as long as both.
 	shardsRev int64
 	list      []limit
 }
@@ -45,8 +45,7 @@ type limit struct {
 	frozen spans
 	// retainedFrom is where the continuous aggregate's own retention begins. It wants no earlier rows.
 	retainedFrom int64
-	// hasPolicy says that it has a refresh policy, and startOffset is that of the policy in µs, or 0.
-	hasPolicy   bool
+	// startOffset is that of its refresh policy in µs, or 0.
 	startOffset int64
 }
 
@@ -56,7 +55,7 @@ type gates struct {
 	of    map[schema.TableID]*gate
 }
 
-func (s *Service) gateOf(t *schema.Table) *gate {
+func (s *Service) gateOf(id schema.TableID) *gate {
 	view, all := s.Catalog.View(), s.gates.Load()
 	if stamp := view.Stamp().OfDescriptors(); all == nil || all.stamp != stamp {
 		all = &gates{stamp, map[schema.TableID]*gate{}}
@@ -75,12 +74,15 @@ func (s *Service) gateOf(t *schema.Table) *gate {
 		}
 		s.gates.Store(all)
 	}
-	return all.of[t.ID]
+	return all.of[id]
 }
+
+// IsSource reports whether a continuous aggregate divides a table into buckets.
+func (s *Service) IsSource(id schema.TableID) bool { return s.gateOf(id) != nil }
 
 // Gate is for txn.DB.SetGates.
 func (s *Service) Gate(ctx context.Context, t *schema.Table) (txn.Gate, error) {
-	g := s.gateOf(t)
+	g := s.gateOf(t.ID)
 	if g == nil {
 		return nil, nil
 	}
@@ -107,7 +109,7 @@ func (g *gate) load(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			l := limit{view: r.view, retainedFrom: s.retainedFrom(r.rows), hasPolicy: r.rows.Policy(schema.JobRefreshPolicy) != nil, startOffset: policy.StartOffset(r.rows)}
+			l := limit{view: r.view, retainedFrom: s.retainedFrom(r.rows), startOffset: policy.StartOffset(r.rows)}
 			l.frozen = frozen.aligned(func(x span) span { return span{places.Micros(x.from), places.Micros(x.to)} })
 			known.list = append(known.list, l)
 		}
@@ -181,7 +183,7 @@ func errLateRow(source string, o *schema.Object) error {
 // LateRows returns the check of CheckInsert as of now, for a caller that sorts out many rows in advance. It
 // returns nil if no continuous aggregate reads t.
 func (s *Service) LateRows(ctx context.Context, t *schema.Table) (check func(us int64) error, _ error) {
-	g := s.gateOf(t)
+	g := s.gateOf(t.ID)
 	if _, err := s.Gate(ctx, t); g == nil || err != nil {
 		return nil, err
 	}
@@ -200,49 +202,31 @@ func (s *Service) LateRows(ctx context.Context, t *schema.Table) (check func(us 
 	}, nil
 }
 
-// protectedUntil returns the time before which a DELETE must not change the buckets of l. Without a refresh policy,
-// nothing tells history from rows that may be corrected, so only a sweep of old rows is refused.
-func (g *gate) protectedUntil(l *limit, isSweep bool) int64 {
-	switch {
-	case l.startOffset > 0:
-		return addSaturating(g.service.present(g.source), -l.startOffset)
-	case isSweep && !l.hasPolicy:
-		return math.MaxInt64
+// settledUntil returns the time before which the buckets of l no longer follow deletions, because its refresh
+// policy has left them behind.
+func (l *limit) settledUntil(now int64) int64 {
+	if l.startOffset <= 0 {
+		return math.MinInt64
 	}
-	return math.MinInt64
+	return addSaturating(now, -l.startOffset)
 }
 
-// CheckDelete implements txn.Gate.
-func (g *gate) CheckDelete(_ context.Context, us int64, isSweep bool) error {
-	list := g.known.Load().list
-	for i := range list {
-		if l := &list[i]; us < g.protectedUntil(l, isSweep) && us >= l.retainedFrom && !l.frozen.contains(us) {
-			return errErasesHistory(g.source, l)
-		}
-	}
-	return nil
-}
-
-func errErasesHistory(source *schema.Table, l *limit) error {
+func errErasesHistory(source *schema.Table, o *schema.Object, detail string) error {
 	const restrictViolation = "23001"
-	detail := "The statement deletes all rows before some time."
-	if l.hasPolicy {
-		detail = "The rows are older than the start_offset of its refresh policy."
-	}
-	return sqlerr.New(restrictViolation, "deleting old rows of \"%s\" would erase history in continuous aggregate \"%s\"", source.Name, l.view.Name).
+	return sqlerr.New(restrictViolation, "deleting old rows of \"%s\" would erase history in continuous aggregate \"%s\"", source.Name, o.Name).
 		WithDetail("%s", detail).
 		WithHint("drop_chunks and retention remove rows and keep their buckets. To remove the rows from the buckets too, run SET fasti.erase_history = on.")
 }
 
-// CheckTruncate fails if t has a committed row that its gate would not let a DELETE remove.
+// CheckTruncate fails if t has a committed row before the start_offset of a refresh policy.
 func (s *Service) CheckTruncate(ctx context.Context, t *schema.Table) error {
-	g := s.gateOf(t)
+	g := s.gateOf(t.ID)
 	if _, err := s.Gate(ctx, t); g == nil || err != nil {
 		return err
 	}
 	t = g.source
 	for _, l := range g.known.Load().list {
-		until := g.protectedUntil(&l, false)
+		until := l.settledUntil(s.present(t))
 		if until <= l.retainedFrom {
 			continue
 		}
@@ -253,7 +237,9 @@ func (s *Service) CheckTruncate(ctx context.Context, t *schema.Table) error {
 			if err != nil {
 				return err
 			}
-			return c.executeOver(ctx, plan, protected, eachRow(func([]vector.Datum) error { return errErasesHistory(t, &l) }))
+			return c.executeOver(ctx, plan, protected, eachRow(func([]vector.Datum) error {
+				return errErasesHistory(t, l.view, "The rows are older than the start_offset of its refresh policy.")
+			}))
 		}); err != nil {
 			return err
 		}

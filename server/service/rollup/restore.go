@@ -144,10 +144,15 @@ func (s *Service) Resume(ctx context.Context, tx *txn.Txn, view *catalog.View, i
 
 // past returns the buckets that have ended, or all if the source does not go by the clock.
 func (c *change) past() span {
-	if c.source.UnitUnknown {
-		return c.buckets.all
+	return c.buckets.inside(timesUntil(c.source, c.service.present(c.source)))
+}
+
+// timesUntil returns the times of t that have come at an instant, or all if it does not go by the clock.
+func timesUntil(t *schema.Table, now int64) span {
+	if t.UnitUnknown {
+		return allTimes(t.Columns[t.Time].Type.ID)
 	}
-	return c.buckets.inside(timesOf(c.source, math.MinInt64, c.service.present(c.source)))
+	return timesOf(t, math.MinInt64, now)
 }
 
 // gapsOfSource returns the times at which the relation that the query divides into buckets has no rows, and

@@ -1,7 +1,6 @@
 package syscat
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -18,8 +17,8 @@ import (
 // RollupExtension with the table pg_catalog.FrozenRows, and the session implements COPY for it.
 //
 // With --schema or --table, pg_dump passes over the configuration tables that it has not selected. It is therefore
-// shown one such table beside each continuous aggregate. While it looks up the patterns of --table and the
-// like, that table has the name of its view, so that the two are selected or excluded together.
+// shown one such table beside each continuous aggregate, under the same name. The options of pg_dump and of
+// pg_restore thus select or exclude the two together.
 const (
 	RollupExtension = "fasti_rollups"
 	FrozenRows      = "fasti_frozen_rows"
@@ -41,30 +40,15 @@ const (
 	DumpReads
 )
 
-// FrozenRowsOf returns the name of the table from which pg_dump reads the frozen rows of the view o. No relation
-// of a user has it. Views may share it, and their rows are then restored twice, to the same effect.
-func FrozenRowsOf(view *catalog.View, o *schema.Object) string {
-	const maxNameBytes = 63
-	for n, name := 1, FrozenRows+"_"+o.Name; ; n++ {
-		if name = strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], ""); view.Relation(o.Namespace, name) == 0 {
-			return name
-		}
-		name = fmt.Sprintf("%s_%d_%s", FrozenRows, n, o.Name)
-	}
-}
-
-// Find is Table, but shows pg_dump the results of FrozenRowsOf too, which it locks and may query. For others, those names are free.
+// Find is Table, but shows pg_dump the frozen rows under the name of a continuous aggregate. Only FROM ONLY gets that far.
 func (t *Tables) Find(view *catalog.View, namespace, table string, isDump bool) *schema.Table {
-	isItsView := func(o *schema.Object) bool {
-		return o.Rollup() != nil && o.Namespace == namespace && FrozenRowsOf(view, o) == table
-	}
-	if isDump && IsFrozenRows(table) && slices.ContainsFunc(view.Objects(schema.ViewObject), isItsView) {
+	if isDump && view.Object(schema.ViewObject, namespace, table).Rollup() != nil {
 		return t.Table(pgCatalog, FrozenRows)
 	}
 	return t.Table(namespace, table)
 }
 
-// IsFrozenRows reports whether a name is FrozenRows, or may be a result of FrozenRowsOf.
+// IsFrozenRows reports whether a name is FrozenRows, or the name that earlier dumps have for those of one view.
 func IsFrozenRows(name string) bool {
 	return name == FrozenRows || strings.HasPrefix(name, FrozenRows+"_")
 }
@@ -99,7 +83,7 @@ func (r *Reader) frozenTables() (tables []*schema.Table) {
 		case r.dump == DumpSearches:
 			tables = append(tables, named(o.Name), named(FrozenRows))
 		case r.dump == DumpReads:
-			tables = append(tables, named(FrozenRowsOf(r.view, o)))
+			tables = append(tables, named(o.Name))
 		default:
 			return []*schema.Table{def}
 		}

@@ -66,14 +66,14 @@ func (tx *Transaction) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time
 	}
 	// What was committed within the millisecond is seen: its client may have asked for the
 	// time after that.
-	if at, err = r.Engine.DB.TimestampAt(ctx, t); err != nil {
+	if at, err = r.Engine.DB.TimestampAt(ctx, t, isRelative); err != nil {
 		return t, 0, r.Translate(err)
 	}
 	unknown := sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old")
 	switch {
 	case at == tso.Stopped:
 		return t, 0, unknown.WithDetail("A large commit was being written at that time, and the manager has changed since.").WithHint("Choose an earlier time.")
-	case at == tso.Ambiguous && isRelative: // timestamps measure the time that has passed
+	case at == tso.Ambiguous && isRelative: // the oracle is that of an earlier release
 		at = tso.LastOfMillisecond(timeOf(now).Add(t.Sub(present)))
 	case at == tso.Ambiguous:
 		return t, 0, unknown.WithDetail("The clock has been set, and has shown that time twice or never.").WithHint("Give an interval, such as '-5 minutes'.")

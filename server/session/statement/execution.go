@@ -118,7 +118,7 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 		return err
 	}
 	r.Tx.noteWriter(p.Writes)
-	t.Swept = p.Swept
+	r.Tx.frame.opened = p
 	if p.Writes || p.Locks != "" {
 		r.Advisory.HoldUnlocksBack()
 	}

@@ -15,7 +15,9 @@ import (
 // frame is what one running statement has for itself. A statement that a function runs gets its own
 // frame, and that of the calling statement waits in outer.
 type frame struct {
-	outer *frame
+	// opened is the plan whose operators were opened last.
+	opened *planner.Prepared
+	outer  *frame
 	// plan is set while the operators of a statement that may run other statements are at work.
 	plan *planner.Prepared
 	// clientPlan is the plan that was opened last, if it is that of a client's statement.
@@ -72,14 +74,14 @@ func (r *Runner) Nested(run func() error) error {
 		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
 	}
 	t := r.Tx.Txn()
-	outer, expiry, swept := r.suspendedFrame(), r.Tx.expiry, t.Swept
+	outer, expiry := r.suspendedFrame(), r.Tx.expiry
 	outer.hasSnapshot, outer.shown = false, nil // the inner statements take later snapshots
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
 	keys, resumeAdvisory := r.Tx.foreign.Suspend(), r.Advisory.Nest()
 	r.Tx.triggers.Suspend()
 	r.Tx.frame = frame{outer: &outer.frame, caller: outer.caller, unconfigured: outer.unconfigured, undoMemory: &outer.innerUndo}
 	defer func() {
-		r.Tx.frame, t.Swept = outer.frame, swept
+		r.Tx.frame = outer.frame
 		if *outer = (suspendedFrame{}); len(r.spareFrames) < maxSpareFrames {
 			r.spareFrames = append(r.spareFrames, outer)
 		}

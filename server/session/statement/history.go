@@ -2,11 +2,14 @@ package statement
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/service/rollup"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file keeps statements from losing the history of time-partitioned tables and of their continuous aggregates.
@@ -25,7 +28,68 @@ func (r *Runner) mayExceedQuota(t *schema.Table) bool {
 	return err == nil && (a.IsSuperuser || privilege.Owns(a.View, a.Current.ID, t.Owner))
 }
 
-// checkTruncate refuses a TRUNCATE that removes rows which DELETE could not.
+// deletesFromSource reports whether a plan may delete rows that a continuous aggregate counts. Its commit may then read.
+func (r *Runner) deletesFromSource(p *Plan) bool {
+	return p.Writes && slices.ContainsFunc(p.Access, func(a *privilege.Access) bool {
+		return needsDelete(a) && r.Engine.Rollups.IsSource(schema.TableID(a.Relation))
+	})
+}
+
+// noteDelete is txn.Txn.OnDelete.
+func (r *Runner) noteDelete(t *schema.Table, first, last int64) error {
+	if err := r.Worker.NeedOrigin(); err != nil { // the record does not travel
+		return err
+	}
+	if r.Tx.deletions == nil {
+		r.Tx.deletions = rollup.Deletions{}
+	}
+	d := r.Tx.deletions.Add(t, first, last)
+	if p := r.Tx.frame.opened; p != nil && d.Plan != p.Plan {
+		var limits timeLimits
+		limits.add(p.Plan, t)
+		d.Plan, d.ReadsClock, d.IsByAge = p.Plan, d.ReadsClock || readsClock(p.Plan), d.IsByAge || limits.above && !limits.below
+	}
+	return nil
+}
+
+// timeLimits says from which sides the scans of a plan limit the time column of a table.
+type timeLimits struct{ above, below bool }
+
+func (l *timeLimits) add(plan physical.Node, t *schema.Table) {
+	if s, ok := plan.(*physical.Scan); ok && s.Table.ID == t.ID {
+		for _, bound := range s.Bounds {
+			isUpper := bound.Op == physical.KeyLess || bound.Op == physical.KeyAtMost
+			l.above, l.below = l.above || isUpper, l.below || !isUpper
+		}
+	}
+	inputs := plan.Inputs()
+	if _, isApply := plan.(*physical.Apply); isApply {
+		inputs = inputs[:1] // the limits of the other side differ from row to row
+	}
+	for _, in := range inputs {
+		l.add(in, t)
+	}
+}
+
+// keepHistory precedes the commit. It freezes the buckets whose rows the transaction has purged.
+func (r *Runner) keepHistory(ctx context.Context) error {
+	if len(r.Tx.deletions) == 0 {
+		return nil
+	}
+	if err := r.host.FinishScans(ctx); err != nil {
+		return err
+	}
+	kept, err := r.rollupWriter().KeepHistory(ctx, r.Tx.deletions)
+	for _, o := range kept {
+		notice := sqlerr.New(sqlerr.SuccessfulCompletion, "continuous aggregate \"%s\" keeps the buckets of the deleted old rows", o.Name).
+			WithHint("To erase them, call refresh_continuous_aggregate with thaw => true, or run SET fasti.erase_history = on before deleting.")
+		notice.Severity = "NOTICE"
+		r.Notice(notice)
+	}
+	return err
+}
+
+// checkTruncate refuses a TRUNCATE that would erase the buckets before the start_offset of a refresh policy.
 func (r *Runner) checkTruncate(ctx context.Context, p *Plan) error {
 	var tables []*schema.Table
 	switch n := p.Plan.(type) {

@@ -45,7 +45,7 @@ func (p *Plan) footprint() *footprint.Plan {
 // isRepeatable reports whether the cluster can run a plan provisionally.
 func (r *Runner) isRepeatable(p *Plan) bool {
 	// A query that only locks rows sends them before its commit. An INSERT of a dump may go on to pause a retention.
-	if !r.Engine.DB.AllowsProvisional() || !p.Writes && p.Locks != "" || r.Vars.Values().IsRestore {
+	if !r.Engine.DB.AllowsProvisional() || !p.Writes && p.Locks != "" || r.Vars.Values().IsRestore || r.deletesFromSource(p) {
 		return false
 	}
 	x := p.footprint()

@@ -48,6 +48,8 @@ type Transaction struct {
 	triggers *trigger.Queue
 	// afterCatalogCommit, unless nil, follows the next commit that changes the catalog.
 	afterCatalogCommit func()
+	// onDelete is Runner.noteDelete.
+	onDelete func(*schema.Table, int64, int64) error
 }
 
 // txState is the state of one transaction. The zero value is none.
@@ -105,6 +107,8 @@ type txState struct {
 	drops []pendingDrop
 	// claims are the buckets of continuous aggregates that its inserts have frozen.
 	claims rollup.Claims
+	// deletions describes the rows that it has deleted from the sources of continuous aggregates.
+	deletions rollup.Deletions
 	// endings are the storages that the commit may keep.
 	endings kept.Endings
 	backup  BackupState
@@ -238,6 +242,10 @@ func (tx *Transaction) Txn() *txn.Txn {
 	if tx.txn.Bypass, tx.txn.IsExempt = r.bypass(), r.IsExempt; r.Vars.Values().IsRestore {
 		tx.txn.IsExempt = r.mayExceedQuota
 	}
+	if tx.onDelete == nil {
+		tx.onDelete = r.noteDelete // once, because a method value allocates
+	}
+	tx.txn.OnDelete = tx.onDelete
 	return tx.txn
 }
 
@@ -332,6 +340,9 @@ func (tx *Transaction) Commit(ctx context.Context) error {
 	}
 	if err == nil {
 		err = r.lockValidated(ctx, nil)
+	}
+	if err == nil { // last, because a rollback does not undo it
+		err = r.keepHistory(ctx)
 	}
 	if err == nil && r.Worker.isWorker {
 		err = r.Worker.prepareReply(ctx)

@@ -202,6 +202,15 @@ groups:
           summary: "A row of {{ $labels.database }}.{{ $labels.schema }}.{{ $labels.table }} has been due for {{ $value | humanizeDuration }}"
           description: "The consumers are too slow or have stopped."
 
+      - alert: FastiRetentionPaused
+        expr: max by (job) (fasti_retentions_paused) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The retention of {{ $value }} tables of {{ $labels.job }} is paused, so they grow without a bound"
+          description: "A restore pauses it. ALTER TABLE … RESET (retention_paused) resumes it."
+
       - alert: FastiJobFailing
         expr: max by (job, kind) (fasti_jobs_failing) > 0
         for: 15m

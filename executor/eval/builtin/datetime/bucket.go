@@ -323,9 +323,22 @@ type zonedBuckets struct {
 const maxClockJump = 2 * value.Day
 
 // start returns the start of the bucket of a finite instant: the last instant up to us at which
-// the wall clock showed a boundary. When the clocks go back they show some boundaries twice, and
-// each time a bucket starts.
+// the wall clock showed a boundary. When the clocks go back they show some boundaries twice. Each
+// time a short bucket starts, but one of a day or more starts only the first time.
 func (b *zonedBuckets) start(us int64) (int64, error) {
+	start, err := b.lastBoundary(us)
+	if err != nil || b.width.months == 0 && b.width.micros < value.Day {
+		return start, err
+	}
+	if changed, _ := b.zone.SameOffset(start); changed > start-maxClockJump {
+		if since := b.zone.ToLocal(changed-1) - b.zone.ToLocal(start); since >= 0 {
+			return changed - 1 - since, nil
+		}
+	}
+	return start, nil
+}
+
+func (b *zonedBuckets) lastBoundary(us int64) (int64, error) {
 	for {
 		local := b.zone.ToLocal(us)
 		boundary, err := bucketShifted(b.width, local, b.origin, b.shift, nil)

@@ -133,8 +133,19 @@ func (s *Schedule) NextStart(zones *value.Zones) int64 {
 
 // isDue reports whether a manager that has no run in progress must start one.
 func (s *Schedule) isDue(now int64, zones *value.Zones) bool {
+	return s.Status.Running != 0 || s.NextStart(zones) <= now || s.isAfter(now)
+}
+
+// isAfter reports whether the schedule has times that a clock has shown before it was set back to now.
+func (s *Schedule) isAfter(now int64) bool {
 	last, _ := s.Status.Last()
-	return s.Status.Running != 0 || s.NextStart(zones) <= now || last.Finish > now+clockTolerance.Microseconds()
+	return max(last.Finish, s.Status.First, s.Requested) > now+clockTolerance.Microseconds()
+}
+
+// rewind makes those times count as now. Otherwise the next run would wait until the clock reaches them again.
+func (s *Schedule) rewind(now int64) {
+	s.Status.Rewind(now)
+	s.Status.First, s.Requested, s.LastGood.Time = min(s.Status.First, now), min(s.Requested, now), min(s.LastGood.Time, now)
 }
 
 // pruneTime returns the time from which the next good run counts Keep. After a long outage or a jump

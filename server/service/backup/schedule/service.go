@@ -173,6 +173,9 @@ func (s *Service) execute(ctx context.Context, r *run) error {
 	return s.report(ctx, r, func(stored *Schedule) {
 		if stored.Status.Running == r.start {
 			stored.Status.Honored = r.due.Requests
+			if stored.isAfter(finished.Finish) {
+				stored.rewind(min(r.start, finished.Finish))
+			}
 			stored.record(finished, outcome)
 		}
 	})

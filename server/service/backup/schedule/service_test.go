@@ -238,3 +238,19 @@ func TestClockJump(t *testing.T) {
 		require.Equal(t, []time.Duration{24 * time.Hour, 22 * time.Hour, 24 * time.Hour}, m.kept)
 	})
 }
+
+// A schedule that was set and run by a clock that was a day ahead keeps its interval after the correction.
+func TestClockSetBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := elect(t, etcd.NewMemory(), 1, "a")
+		m.opts.Clock = func() time.Time { return time.Now().AddDate(0, 0, 1) }
+		m.setHourly("/a", 1)
+		m.after(0)
+		m.opts.Clock = time.Now
+		m.after(0)
+		for range 4 {
+			m.after(30 * time.Minute)
+		}
+		require.Equal(t, 4, m.backups)
+	})
+}

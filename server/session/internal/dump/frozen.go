@@ -23,9 +23,18 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// namesFrozenRows reports whether a COPY names syscat.FrozenRows as pg_dump does.
-func namesFrozenRows(st *ast.Copy) bool {
-	return st.Table != nil && len(st.Table.Parts) == 2 && syscat.IsFrozenRows(st.Table.Parts[1])
+// namesFrozenRows reports whether a COPY names syscat.FrozenRows as pg_dump does: by the name of a continuous
+// aggregate with the columns of that table, or by a name that no relation of a user has.
+func namesFrozenRows(st *ast.Copy, view Names) bool {
+	if st.Table == nil || len(st.Table.Parts) != 2 {
+		return false
+	}
+	namespace, name := st.Table.Parts[0], st.Table.Parts[1]
+	if view.Object(schema.ViewObject, namespace, name).Rollup() != nil {
+		return slices.EqualFunc(st.Cols, []string{"view_schema", "view_name", "range_first", "range_last", "row_values"},
+			func(n ast.Name, column string) bool { return n.Parts[0] == column })
+	}
+	return syscat.IsFrozenRows(name) && view.Relation(namespace, name) == 0
 }
 
 // copyFrozenRows runs COPY to or from syscat.FrozenRows, by which a dump carries the rows of
@@ -58,7 +67,7 @@ func (s *Session) dumpFrozenRows(ctx context.Context, namespace, table string, o
 	}
 	ranges = slices.DeleteFunc(ranges, func(f rollup.FrozenRange) bool {
 		o := s.Tx.View().ObjectByID(f.Rollup)
-		return o != nil && (namespace != "pg_catalog" && o.Namespace != namespace || table != syscat.FrozenRows && table != syscat.FrozenRowsOf(s.Tx.View(), o))
+		return o != nil && (namespace != "pg_catalog" && o.Namespace != namespace || table != syscat.FrozenRows && table != o.Name)
 	})
 	a, err := s.Identity.Authority()
 	if err != nil {

@@ -50,7 +50,7 @@ func (s *Session) restoreJobs(ctx context.Context, st *ast.Copy, options copyio.
 	}
 	defer reader.Close()
 	// The jobs come before the rows that they work on. So they must not run until the session ends.
-	if ddl.LoadsDump(q.Session.Setting) {
+	if s.Vars.Values().IsRestore {
 		// A job holds the lock only for a moment. After a timeout, another such session has it.
 		_, err := s.Advisory.Lock(ctx, nil, jobs.LoadingKey(s.CurrentDatabase()), false, replica.WaitForLock, time.Second)
 		if err != nil && !errors.Is(err, replica.ErrLockTimeout) {

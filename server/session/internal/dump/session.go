@@ -106,10 +106,15 @@ type Plans interface {
 	Options(view *catalog.View, given []types.Type, values *value.Settings) planner.Options
 }
 
-// Handles reports whether a COPY names one of the relations that this package serves. hasRelation says
-// whether a user has one of some name, which then comes first.
-func Handles(st *ast.Copy, hasRelation func(namespace, name string) bool) bool {
-	return namesBackup(st) || restoresJobs(st) || namesFrozenRows(st) && !hasRelation(st.Table.Parts[0], st.Table.Parts[1])
+// Names is the part of catalog.View that Handles uses.
+type Names interface {
+	Relation(namespace, name string) schema.ObjectID
+	Object(kind schema.ObjectKind, namespace, name string) *schema.Object
+}
+
+// Handles reports whether a COPY names one of the relations that this package serves.
+func Handles(st *ast.Copy, view Names) bool {
+	return namesBackup(st) || restoresJobs(st) || namesFrozenRows(st, view)
 }
 
 // Copy runs a COPY for which Handles holds, and returns the number of its rows. It does not commit.

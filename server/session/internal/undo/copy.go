@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"time"
 
@@ -33,7 +34,7 @@ func (s Session) keepTable(q *op.Context, c *ddl.Call) (copied *schema.Table, er
 		return nil, err
 	}
 	// The session's own transaction reads the present, and it has to write.
-	past := pastReader{tx: s.Engine.DB.Begin(txn.ReadCommitted), moment: moment}
+	past := pastReader{tx: s.Engine.DB.Begin(txn.ReadCommitted), moment: moment, notice: s.Notice}
 	defer func() { _ = past.tx.Rollback(context.WithoutCancel(q.Go)) }() // it has only read
 	if err := past.tx.Snapshot.ReadAt(q.Go, at); err != nil {
 		return nil, err
@@ -126,6 +127,7 @@ type pastReader struct {
 	tx      *txn.Txn
 	moment  time.Time
 	sources []*schema.Table
+	notice  func(*sqlerr.Error)
 }
 
 var errStopped = errors.New("the consumer has stopped")
@@ -145,7 +147,12 @@ func (r pastReader) batches(ctx context.Context, t *schema.Table) iter.Seq2[*vec
 				}
 				return nil
 			})
-			if err != nil {
+			if _, hasLostSlices := errors.AsType[*txn.DroppedError](err); hasLostSlices {
+				r.notice(&sqlerr.Error{
+					Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion,
+					Message: fmt.Sprintf("the copy lacks the rows of \"%s\" that retention or drop_chunks has dropped since", source.Name),
+				})
+			} else if err != nil {
 				if !errors.Is(err, errStopped) {
 					yield(nil, err)
 				}
