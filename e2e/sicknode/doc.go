@@ -8,6 +8,9 @@
 //	ahead    the clock is a year ahead
 //	behind   the clock is a year behind
 //
+// A file with the suffix ".clock" holds two numbers of nanoseconds: how far the clock is ahead, and for how
+// long the machine has slept.
+//
 // The faults spare etcd, which opens its files and reads the clock by itself. The environment variable
 // TEST_DIRECTORY, a size such as 16KiB, bounds the memory of kv/storage/directory.
 //

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
+	"github.com/dejaq/fasti/server/service/clock"
 )
 
 const pollEvery = 20 * time.Millisecond
@@ -44,7 +45,8 @@ func run(o node.Options) (err error) {
 	}
 	m := &machine{}
 	m.FS = store.Intercept(store.DiskFS(), m.delay)
-	o.Testing.FS, o.Testing.Clock = m, m.now
+	o.Testing.FS, o.Testing.Clock, o.Testing.Uptime = m, m.now, m.uptime
+	m.readClock(o.Config.Data)
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -63,6 +65,7 @@ func run(o node.Options) (err error) {
 	for ; ctx.Err() == nil; time.Sleep(pollEvery) {
 		word, _ := os.ReadFile(o.Config.Data + ".fault") // without the file there is no fault
 		m.fault.Store(string(word))
+		m.readClock(o.Config.Data)
 	}
 	return n.Close(context.Background())
 }
@@ -71,7 +74,20 @@ func run(o node.Options) (err error) {
 type machine struct {
 	store.FS
 	fault atomic.Value // string
+	shift atomic.Pointer[shift]
 }
+
+// shift is how far the wall clock is ahead, and how much of that the machine has slept.
+type shift struct{ ahead, slept time.Duration }
+
+func (m *machine) readClock(data string) {
+	var s shift
+	text, _ := os.ReadFile(data + ".clock")
+	_, _ = fmt.Sscan(string(text), &s.ahead, &s.slept) // without the file the clock is right
+	m.shift.Store(&s)
+}
+
+func (m *machine) uptime() time.Duration { return clock.Uptime() + m.shift.Load().slept }
 
 func (m *machine) delay(op store.DiskOperation, _ string) error {
 	for op != store.DiskRead && m.fault.Load() == "stalled" {
@@ -98,5 +114,5 @@ func (m *machine) now() time.Time {
 	case "behind":
 		return time.Now().AddDate(-1, 0, 0)
 	}
-	return time.Now()
+	return time.Now().Round(0).Add(m.shift.Load().ahead)
 }

@@ -29,6 +29,8 @@ type world struct {
 	node   int
 	// ahead is how far the nodes' wall clocks are ahead of the real one. A model that sets those clocks updates it.
 	ahead time.Duration
+	// doubt is at least how far the time by which they delete is behind those clocks.
+	doubt time.Duration
 
 	// sessions has one connection for each node, or nil before its first use.
 	sessions []*pgx.Conn
