@@ -106,6 +106,8 @@ test: test-binary ## the quick tests of all packages; needs only Go, and install
 	@$(GOTEST_OVERLAPPED) -short $(PACKAGES)
 	@set -- $(filter $(call packages_with,^func.$(TIMED)),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -run '^$(TIMED)' "$$@"
 
+# e2e/deps.sh installs Node.js there if the machine lacks it.
+export PATH := $(PATH):$(CURDIR)/bin/tools-node/bin
 # Some programs, such as ip, are in /usr/sbin.
 test-slow: export PATH := $(PATH):/usr/sbin
 test-slow: test-binary ## the other tests: models, crashes, storms, upgrades and real clients; skips those whose program is missing

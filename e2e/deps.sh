@@ -38,18 +38,24 @@ if [ ! -x "$tools-duckdb/bin/duckdb" ] && ! command -v duckdb >/dev/null; then
     echo "please install DuckDB's command, or micromamba: the tests of archives need it" >&2
   fi
 fi
-# A second subscriber for e2e/feeds and a second source for e2e/migrate, which skip it if it is missing. Debian 12 has only PostgreSQL 15.
+# The oracle of e2e/histories, a second subscriber for e2e/feeds and a second source for e2e/migrate, which
+# skip it if it is missing. Debian 12 has only PostgreSQL 15.
 postgres18=$(dirname "$tools")/postgres18
 if [ ! -x "$postgres18/bin/postgres" ] && command -v micromamba >/dev/null; then
   echo "Installing PostgreSQL 18 into $postgres18."
   micromamba create -q -y -p "$postgres18" -c conda-forge postgresql=18
+fi
+# Debian's Node.js is too old. The Makefile has this folder at the end of its PATH.
+if ! command -v npm >/dev/null && [ ! -x "$tools-node/bin/npm" ]; then
+  command -v micromamba >/dev/null || { echo "please install Node.js 26 or later, or micromamba" >&2; exit 1; }
+  echo "Installing Node.js into $tools-node."
+  micromamba create -q -y -p "$tools-node" -c conda-forge 'nodejs>=26'
 fi
 command -v psql >/dev/null || want+=(postgresql-client)
 [ -x /usr/lib/postgresql/15/bin/postgres ] || want+=(postgresql-15)
 /usr/bin/python3 -c 'import asyncpg' 2>/dev/null || want+=(python3-asyncpg)
 /usr/bin/python3 -c 'import psycopg' 2>/dev/null || want+=(python3-psycopg)
 /usr/bin/python3 -c 'import django, psycopg2, pyflakes' 2>/dev/null || want+=(python3-django python3-psycopg2 python3-pyflakes)
-command -v npm >/dev/null || want+=(nodejs npm)
 command -v "${CHROMIUM:-chromium}" >/dev/null || want+=(chromium)
 command -v gcc >/dev/null || want+=(gcc libc6-dev)
 # The sandboxes of e2e/install.
