@@ -24,7 +24,7 @@ import (
 
 const (
 	// engineVersion is the release of Prometheus in go.mod. Grafana chooses its requests by it.
-	engineVersion = "3.16.0"
+	engineVersion = "3.17.0"
 	// maxSubquerySteps bounds the steps of one subquery.
 	maxSubquerySteps = 5_000_000
 	// maxSteps is Prometheus's bound for the steps of a range query.

@@ -1,6 +1,8 @@
 package query
 
 import (
+	"strings"
+	"os"
 	"context"
 	"fmt"
 	"math"
@@ -112,4 +114,11 @@ func TestTimesAreSeconds(t *testing.T) {
 	for _, millis := range []int64{0, -5000, 999_000, 1_000_000, 1_700_000_999_000, 1_700_001_007_000, 1_700_001_007_250, 1_700_000_040_000} {
 		require.Equal(t, string(appendNumber(nil, float64(millis)/1000)), string(o.appendTime(nil, millis)))
 	}
+}
+
+// Prometheus publishes its release 3.Y.Z as the module version v0.3YY.Z.
+func TestEngineVersion(t *testing.T) {
+	modules, err := os.ReadFile("../../../go.mod")
+	require.NoError(t, err)
+	require.Contains(t, string(modules), "github.com/prometheus/prometheus v0."+strings.Replace(engineVersion, ".", "", 1)+"\n")
 }
