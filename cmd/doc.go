@@ -1,4 +1,4 @@
-// Package cmd has no code. Its folder holds the programs, and the clients among their commands.
+// Package cmd is the folder of the programs, and the clients among their commands.
 //
 // The code in this folder may touch everything.
 //

@@ -1,4 +1,4 @@
-// Package meta has no code. Its folder holds the catalog, and the layout of the cluster.
+// Package meta is the folder of the catalog, and the layout of the cluster.
 //
 // The code in this folder may touch etcd, never rows.
 //

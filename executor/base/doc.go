@@ -1,5 +1,4 @@
-// Package base has no code. Its folder holds the operator interface, and the data structures that
-// operators share.
+// Package base is the folder of the operator interface, and the data structures that operators share.
 //
 // The code in this folder may touch memory and temporary files.
 //

@@ -1,4 +1,4 @@
-// Package eval has no code. Its folder holds the expression compiler and the built-in functions.
+// Package eval is the folder of the expression compiler and the built-in functions.
 //
 // The code in this folder may touch expressions, never transactions.
 //

@@ -1,4 +1,4 @@
-// Package operator has no code. Its folder holds the operators, in one package for each family.
+// Package operator is the folder of the operators, in one package for each family.
 //
 // The code in this folder may touch plans and transactions, never sessions.
 //

@@ -1,4 +1,4 @@
-// Package base has no code. Its folder holds admission, background jobs and small tools.
+// Package base is the folder of admission, background jobs and small tools.
 //
 // The code in this folder may touch clocks and cores, never rows.
 //

@@ -1,5 +1,4 @@
-// Package cluster has no code. Its folder holds feeds, moves, repairs and the simulation of
-// clusters.
+// Package cluster is the folder of feeds, moves, repairs and the simulation of clusters.
 //
 // The code in this folder may touch all of kv, never SQL.
 //

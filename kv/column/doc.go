@@ -1,4 +1,4 @@
-// Package column has no code. Its folder holds columns, their encodings, and the key space.
+// Package column is the folder of columns, their encodings, and the key space.
 //
 // The code in this folder may touch values and bytes, never disks.
 //

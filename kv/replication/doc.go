@@ -1,5 +1,4 @@
-// Package replication has no code. Its folder holds Raft groups, their logs, and calls between
-// nodes.
+// Package replication is the folder of Raft groups, their logs, and calls between nodes.
 //
 // The code in this folder may touch Raft, the network and etcd.
 //

@@ -1,4 +1,4 @@
-// Package scan has no code. Its folder holds the readers of stored rows.
+// Package scan is the folder of the readers of stored rows.
 //
 // The code in this folder may touch stored rows, never Raft or etcd.
 //

@@ -1,4 +1,4 @@
-// Package storage has no code. Its folder holds the stored forms of a node's rows.
+// Package storage is the folder of the stored forms of a node's rows.
 //
 // The code in this folder may touch Pebble, never Raft.
 //

@@ -132,8 +132,7 @@
 // it would have written. The caller then calls Restart and runs the statement again.
 //
 // A statement that reads only one row, by its key, avoids that restart. Its scan locks the row, and
-// takes a new snapshot if the row has changed (keylock.go). If another node leads the row, the statement
-// locks and reads it while it waits for its timestamp (keylock_ahead.go).
+// takes a new snapshot if the row has changed (keylock.go).
 //
 // In a cluster, the locks of a batch take one round trip if none has to wait (lock_gather.go), and bring
 // the columns that the statement is going to fetch (ExpectFetch).

@@ -1,5 +1,4 @@
-// Package http has no code. Its folder holds the HTTP server: health, metrics, ingest and the
-// console.
+// Package http is the folder of the HTTP server: health, metrics, ingest and the console.
 //
 // The code in this folder may touch routes and sessions.
 //

@@ -1,4 +1,4 @@
-// Package prom has no code. Its folder holds the Prometheus endpoint's samples, series and queries.
+// Package prom is the folder of the Prometheus endpoint's samples, series and queries.
 //
 // The code in this folder may touch sessions, never routes.
 //

@@ -1,4 +1,4 @@
-// Package protocol has no code. Its folder holds logins, settings and the formats on the wire.
+// Package protocol is the folder of logins, settings and the formats on the wire.
 //
 // The code in this folder may touch clients' bytes, never plans.
 //

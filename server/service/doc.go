@@ -1,4 +1,4 @@
-// Package service has no code. Its folder holds background services, system catalogs and backups.
+// Package service is the folder of background services, system catalogs and backups.
 //
 // The code in this folder may touch plans and kv, never sessions.
 //

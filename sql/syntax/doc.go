@@ -1,4 +1,4 @@
-// Package syntax has no code. Its folder holds the lexer, the parsers and the syntax tree.
+// Package syntax is the folder of the lexer, the parsers and the syntax tree.
 //
 // The code in this folder may touch text, trees and TiDB's parser, never the catalog.
 //

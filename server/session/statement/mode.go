@@ -78,8 +78,9 @@ func (f facts) when(condition bool) facts {
 	return 0
 }
 
-// chooseMode is the only place that decides how a statement runs. A fact that is missing never makes the
-// mode unsafe, except for hasRead and needsTimestamp, which matter only for the snapshot.
+// chooseMode decides where a statement's snapshot comes from, when it locks its rows and when its keys are checked.
+// A fact that is missing never makes the mode unsafe, except for hasRead and needsTimestamp, which matter only for
+// the snapshot.
 func chooseMode(f facts) mode {
 	if f.has(noShortcuts) {
 		return mode{}
