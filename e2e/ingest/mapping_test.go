@@ -104,6 +104,7 @@ func TestMappingAtHeldLevel(t *testing.T) {
 		c.post(400, inSeconds, "m v=2 1")
 	}
 	c.expect(`SELECT a.v, b.v, m.v, col_description('m'::regclass, 2) FROM cpu a, "staging.cpu" b, m`, "1|2|1|[tag]")
+	c.expect("SELECT relname FROM pg_class WHERE reloptions::text ~ 'influx|columns'") // a dump must suit the previous release
 	_, err := c.sql.Exec(t.Context(), "ALTER TABLE m SET (tag_columns = 'room')")
 	require.ErrorContains(t, err, "0A000")
 }

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/meta/cluster"
@@ -21,7 +22,9 @@ func mappingOption(name string, field func(*schema.Mapping) *string) tableOption
 			return b.RequireLevel(cluster.LevelSenderMappings, "the option \""+name+"\"")
 		},
 		clear: func(t *schema.Table, _ bool) { *field(&t.Mapping), t.Mapping.IsRecorded = "", true },
-		text:  func(t *schema.Table) (string, bool) { return *field(&t.Mapping), *field(&t.Mapping) != "" },
+		text: func(t *schema.Table) (string, bool) {
+			return *field(&t.Mapping), *field(&t.Mapping) != "" && !isInComments(t)
+		},
 	}
 }
 
@@ -51,9 +54,19 @@ func roleOption(name string, role schema.ColumnRole) tableOption {
 					names = append(names, format.Ident(t.SentName(i)))
 				}
 			}
-			return strings.Join(names, ", "), len(names) > 0
+			return strings.Join(names, ", "), len(names) > 0 && !isInComments(t)
 		},
 	}
+}
+
+// isInComments reports whether the comments of a table still hold its whole mapping. A dump then needs no option,
+// and so can be restored below the options' level.
+func isInComments(t *schema.Table) bool {
+	m := t.Mapping
+	return !m.IsRecorded && (m.Origin == "" || t.Comment == schema.OriginComment+m.Origin) &&
+		!slices.ContainsFunc(t.Columns, func(c schema.Column) bool {
+			return c.Role != schema.NoRole && !strings.Contains(c.Comment, schema.TagComment)
+		})
 }
 
 func isTimestamp(c *schema.Column) bool {

@@ -136,7 +136,7 @@ func (s *senders) newRequest(route route) request {
 		case remoteWrite, otlp:
 			p.measurement = "up"
 		case remoteWriteToTables:
-			// A metric's table has no column for nanoseconds, which is its only difference.
+			// Its metrics share the tables of the measurements.
 		}
 		if s.random.IntN(3) == 0 {
 			p.tags["core"] = oneOf(s.world, "1", "2")

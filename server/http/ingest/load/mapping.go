@@ -118,13 +118,13 @@ func (p *plan) chooseTime() (ordinal int, isInferred bool, err error) {
 	switch {
 	case isTime(recorded):
 		return recorded, false, nil
-	case isTime(t.Time) && t.TimeChoice == schema.TimeDeclared && !(isTime(named) && slices.Contains(t.PrimaryKey(), named)):
+	case isTime(t.Time) && t.TimeChoice == schema.TimeDeclared && (!isTime(named) || !slices.Contains(t.PrimaryKey(), named)):
 		return t.Time, false, nil
 	case isTime(named):
 		return named, false, nil
 	}
 	// need says how much a column depends on the sender for its value.
-	need := func(i int) (n int) {
+	need := func(i int) int {
 		switch c := &t.Columns[i]; {
 		case slices.Contains(t.PrimaryKey(), i):
 			return 3
@@ -213,7 +213,7 @@ func (l *loader) recordStatements(p *plan) (statements []string) {
 	}
 	// Nodes of the previous release read only comments, and need only the tags that they compare.
 	for _, c := range p.columns {
-		if c.isTag && c.role != schema.TagRole && p.comparesTags() && !(c.exists && slices.Contains(p.key, c.ordinal)) {
+		if c.isTag && c.role != schema.TagRole && p.comparesTags() && (!c.exists || !slices.Contains(p.key, c.ordinal)) {
 			comment := schema.TagComment
 			if c.exists {
 				comment = strings.TrimLeft(p.target.Columns[c.ordinal].Comment+" "+comment, " ")

@@ -85,6 +85,7 @@ func isSameValue(typ types.Type, a, b string) bool {
 		return true
 	case types.Date, types.Timestamp:
 		typ = types.Of(types.Timestamptz)
+	default: // only its modifier can round
 	}
 	precise := func(text string) string {
 		d, err := value.Parse(typ.Plain(), text, value.Default())
