@@ -5,7 +5,7 @@
 //
 // No line that may be data is dropped by a guess. sniff.go finds the delimiter, and header.go the header.
 // Every line below that is a row, unless a flag says otherwise: footer.go stops at totals and footnotes
-// until one does. split.go cuts records into fields.
+// until one does. influx.go reads InfluxDB's CSV, which declares all that. split.go cuts records into fields.
 // It does not use encoding/csv, because that package hides whether a field was quoted, and the
 // quotes are what tells empty text from NULL.
 //

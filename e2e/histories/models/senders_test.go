@@ -93,7 +93,7 @@ var (
 )
 
 func newSenders(w *world) model {
-	s := &senders{world: w, stored: map[int]storedPoint{}, shapes: map[string]tableShape{}}
+	s := &senders{world: w, stored: map[int]storedPoint{}, shapes: map[string]tableShape{}, latest: w.now()}
 	return model{
 		setUp: func() {
 			s.exec("CREATE SCHEMA senders; CREATE ROLE sender LOGIN SUPERUSER; ALTER ROLE sender SET search_path = senders")
@@ -112,7 +112,12 @@ func newSenders(w *world) model {
 			{1, s.setRetention},
 			{1, s.restrictSamples},
 		},
-		check: func() { s.compare(s.findValues()) },
+		check: func() {
+			if now := s.now(); now.After(s.latest) {
+				s.latest = now
+			}
+			s.compare(s.findValues())
+		},
 	}
 }
 
@@ -167,11 +172,10 @@ func (s *senders) isOrdinary(p sentPoint) bool {
 	return p.value > 0 && !s.mayExpire(p) && !slices.ContainsFunc(s.sent, isRival)
 }
 
+// mayExpire leaves a margin for the time that a step takes, and for the rest of a frozen bucket.
 func (s *senders) mayExpire(p sentPoint) bool {
-	if now := s.now(); now.After(s.latest) {
-		s.latest = now
-	}
-	return s.hasRetention && time.Unix(p.second, 0).Before(s.latest.Add(-sendersRetention))
+	const margin = 2 * time.Hour
+	return s.hasRetention && time.Unix(p.second, 0).Before(s.latest.Add(margin-sendersRetention))
 }
 
 func (s *senders) appends(p sentPoint) bool { return s.shapes[p.measurement].hasNoKey }

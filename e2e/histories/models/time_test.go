@@ -25,16 +25,27 @@ var sickNode = flag.String("sicknode", "", "a binary of e2e/sicknode for the mod
 func TestModelOfTime(t *testing.T) {
 	gotest.Slow(t)
 	needHistoryPrograms(t)
+	explore(t, newHistory, withTime(t))
+}
+
+// TestModelOfSendersInTime moves the clocks between the requests of senders.
+func TestModelOfSendersInTime(t *testing.T) {
+	gotest.Slow(t)
+	explore(t, newSenders, withTime(t))
+}
+
+// withTime returns the model of time, with a server whose clock it can set.
+func withTime(t *testing.T) newModel {
 	program := *sickNode
 	if program == "" {
 		program = filepath.Join(t.TempDir(), "sicknode")
 		out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../sicknode").CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
-	explore(t, newHistory, func(w *world) model {
+	return func(w *world) model {
 		w.cluster.Program = program
 		return newTime(w)
-	})
+	}
 }
 
 const (

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
-	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // world is what the models of one run share: the server, its clock, and the log of the run.
@@ -163,24 +162,4 @@ func (w *world) query(format string, args ...any) []string {
 func (w *world) exec(format string, args ...any) []string {
 	w.logf(format+";", args...)
 	return w.query(format, args...)
-}
-
-// TestModelOfRestarts tests the generator with the smallest model: a table keeps its rows across restarts.
-func TestModelOfRestarts(t *testing.T) {
-	gotest.Slow(t)
-	explore(t, func(w *world) model {
-		sum := 0
-		insert := func() {
-			n := w.random.IntN(100)
-			w.exec("INSERT INTO numbers VALUES ('%s', %d)", w.now().Format(time.RFC3339), n)
-			sum += n
-		}
-		return model{
-			setUp:   func() { w.exec("CREATE TABLE numbers (at timestamptz, n int)") },
-			actions: []action{{100, insert}, {1, func() { w.restart(nil) }}},
-			check: func() {
-				require.Equal(w, []string{fmt.Sprint(sum)}, w.query("SELECT coalesce(sum(n), 0) FROM numbers"))
-			},
-		}
-	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/server/service/backup"
+	"github.com/dejaq/fasti/server/service/clock"
 	"github.com/dejaq/fasti/server/service/verdict"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -27,7 +28,7 @@ type attempt struct {
 func (a attempt) refusePermanent(ctx context.Context, err error) error {
 	e, ok := errors.AsType[*sqlerr.Error](err)
 	switch {
-	case !ok:
+	case !ok, errors.Is(err, clock.ErrInDoubt):
 	case e.Code == sqlerr.InvalidCatalogName:
 		return refuse(http.StatusNotFound, "%.200s", e.Message)
 	case e.Code == sqlerr.ProgramLimitExceeded:

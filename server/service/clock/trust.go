@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 )
@@ -15,6 +16,9 @@ const (
 	// MaxHoliday is the longest step that a machine which was merely switched off is taken to explain.
 	MaxHoliday = 30 * 24 * time.Hour
 )
+
+// ErrInDoubt is the cause of a refusal that ends with the doubt about the clock, so the statement can succeed later as it is.
+var ErrInDoubt = errors.New("the clock is in doubt")
 
 // Memory is what a node keeps of its clock from one run to the next.
 type Memory struct {

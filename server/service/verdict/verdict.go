@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/server/service/clock"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -35,7 +36,7 @@ func Of(err error) Verdict {
 		return Stored
 	}
 	e, ok := errors.AsType[*sqlerr.Error](err)
-	if !ok || e.Severity == "FATAL" || len(e.Code) != 5 {
+	if !ok || e.Severity == "FATAL" || len(e.Code) != 5 || errors.Is(err, clock.ErrInDoubt) {
 		return Failed
 	}
 	if large, ok := errors.AsType[*txn.TooLargeError](err); ok && large.What == "" {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/server/service/clock"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -14,13 +15,14 @@ import (
 func TestOf(t *testing.T) {
 	const inTrigger = "PL/pgSQL function f() line 1"
 	for err, want := range map[error]Verdict{
-		&sqlerr.Error{Code: sqlerr.CheckViolation}:                                               BadRow,
-		&sqlerr.Error{Code: "U1234", Context: inTrigger}:                                         BadRow,
-		&sqlerr.Error{Code: sqlerr.LockNotAvailable, Context: inTrigger}:                         Failed,
-		&sqlerr.Error{Code: sqlerr.InsufficientPrivilege}:                                        BadStatement,
-		&sqlerr.Error{Code: sqlerr.ConfigurationLimitExceeded, Table: "t"}:                       TableFull,
-		&sqlerr.Error{Code: sqlerr.ProgramLimitExceeded, Cause: &txn.TooLargeError{What: "row"}}: BadRow,
-		&sqlerr.Error{Code: sqlerr.ProgramLimitExceeded, Cause: &txn.TooLargeError{}}:            Failed,
+		&sqlerr.Error{Code: sqlerr.CheckViolation}:                                                            BadRow,
+		&sqlerr.Error{Code: "U1234", Context: inTrigger}:                                                      BadRow,
+		&sqlerr.Error{Code: sqlerr.LockNotAvailable, Context: inTrigger}:                                      Failed,
+		&sqlerr.Error{Code: sqlerr.InsufficientPrivilege}:                                                     BadStatement,
+		&sqlerr.Error{Code: sqlerr.ConfigurationLimitExceeded, Table: "t"}:                                    TableFull,
+		&sqlerr.Error{Code: sqlerr.ProgramLimitExceeded, Cause: &txn.TooLargeError{What: "row"}}:              BadRow,
+		&sqlerr.Error{Code: sqlerr.ProgramLimitExceeded, Cause: &txn.TooLargeError{}}:                         Failed,
+		&sqlerr.Error{Code: sqlerr.ObjectNotInPrerequisiteState, Context: inTrigger, Cause: clock.ErrInDoubt}: Failed,
 		context.Canceled: Failed,
 	} {
 		require.Equal(t, want, Of(err), err)

@@ -2,7 +2,6 @@ package statement
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -26,9 +25,6 @@ func (tx *Transaction) advanceExpiry() {
 	}
 }
 
-// ErrClockInDoubt is the cause of the errors of CheckClock. The statement can succeed later as it is.
-var ErrClockInDoubt = errors.New("the clock is in doubt")
-
 // CheckClock refuses to delete by age at an instant that is further ahead of the trusted time than any holiday explains.
 func (e *Engine) CheckClock(at time.Time) error {
 	if e.TrustedClock == nil || at.Sub(e.TrustedClock()) <= clock.MaxHoliday {
@@ -36,7 +32,7 @@ func (e *Engine) CheckClock(at time.Time) error {
 	}
 	err := sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "old rows stay because this node's clock may be ahead").
 		WithHint("Set the clocks of all nodes right. If a single node's clock is right, call fasti.confirm_clock().")
-	err.Cause = ErrClockInDoubt
+	err.Cause = clock.ErrInDoubt
 	return err
 }
 
