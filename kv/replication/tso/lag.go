@@ -48,7 +48,11 @@ func (o *Oracle) Before(ctx context.Context, moment schema.Timestamp) (schema.Ti
 	if err != nil {
 		return 0, err
 	}
-	if moment = o.line.momentOf(moment, millisOf(o.wall())); moment <= Ambiguous {
+	// The clock may have been set since the last observation. The old offset would then give a later timestamp.
+	elapsed := time.Since(o.line.base).Milliseconds()
+	now := millisOf(o.wall())
+	o.observe(now, elapsed)
+	if moment = o.line.momentOf(moment, now); moment <= Ambiguous {
 		return moment, nil
 	}
 	l.mu.Lock()
