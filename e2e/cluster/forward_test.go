@@ -46,7 +46,7 @@ func TestForwarding(t *testing.T) {
 		for _, test := range []func(forwarder){
 			forwarder.learnsToForward, forwarder.looksLikeOneSession, forwarder.obeysRoles, forwarder.keepsSessionState, forwarder.waitsAndCancels,
 			forwarder.lendsBlocks, forwarder.describesWhatItRuns, forwarder.executesPrepared, forwarder.checksEarlierRows,
-			forwarder.notifiesInOrder, forwarder.sendsLateNotices, forwarder.computesAtHome, forwarder.keepsLabelsApart,
+			forwarder.notifiesInOrder, forwarder.sendsNoticesWithAnswer, forwarder.computesAtHome, forwarder.keepsLabelsApart,
 		} {
 			t.Run(name, func(t *testing.T) {
 				test(forwarder{client{t, n.Connect(t)}, client{t, admin.Conn}, c.Nodes[manager]})

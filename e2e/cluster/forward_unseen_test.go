@@ -64,21 +64,27 @@ func (x forwarder) notifiesInOrder() {
 	}
 }
 
-// A function runs once, however late it raises a notice.
-func (x forwarder) sendsLateNotices() {
-	x.admin.run(`CREATE SEQUENCE runs; CREATE FUNCTION work() RETURNS void LANGUAGE plpgsql AS $$ BEGIN
-		PERFORM nextval('runs'), pg_sleep(1.1); RAISE NOTICE 'done'; END $$`)
-	defer x.admin.run("DROP SEQUENCE runs; DROP FUNCTION work")
-	var notices []string
+// A leader finishes a function whose notices would have been sent on its way, because they are late or many.
+// Otherwise the function would begin again on the client's node, and stay there for a while.
+func (x forwarder) sendsNoticesWithAnswer() {
+	x.admin.run(`CREATE FUNCTION report() RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+		FOR i IN total(9)..149 LOOP RAISE NOTICE '%%', i; END LOOP; END $$`)
+	defer x.admin.run("DROP FUNCTION report")
+	notices := 0
 	config := x.Config().Config.Copy()
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices = append(notices, n.Message) }
-	config.RuntimeParams["fasti.forward"] = "always"
+	config.OnNotice = func(*pgconn.PgConn, *pgconn.Notice) { notices++ }
 	conn, err := pgconn.ConnectConfig(x.t.Context(), config)
 	require.NoError(x.t, err)
 	defer conn.Close(x.t.Context())
-	require.NoError(x.t, conn.Exec(x.t.Context(), "SELECT work()").Close())
-	require.Equal(x.t, []string{"done"}, notices)
-	require.Equal(x.t, "1", x.admin.run("SELECT last_value FROM runs"))
+	retry(x.t, func(r require.TestingT) {
+		require.Equal(r, 3, x.countForwarded(func() {
+			for range 3 {
+				notices = 0
+				require.NoError(x.t, conn.Exec(x.t.Context(), "SELECT report()").Close())
+				require.Equal(x.t, 150, notices)
+			}
+		}))
+	})
 }
 
 // A function that uses no table stays on the client's node.

@@ -49,6 +49,23 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "`LOCK TABLE` and DDL do not queue behind a writer that is waiting for the table.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			other := d.released()
+			return (d.want() == waits || d.want() == "ERROR 55P03") && d.isAbout(`^(LOCK|CREATE INDEX|COMMENT|ALTER)`) && other != "" && other != d.session() &&
+				forTable.MatchString(d.postgres[len(d.steps)-2]["cause "+other])
+		},
+	},
+	{
+		page: "transactions.md", sentence: "DDL on a partitioned table waits for the serializable transactions that have read it.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			isReader := func(name string) bool {
+				return name != d.session() && d.level(name) == "SERIALIZABLE" && d.isInTransaction(name, `jobs`)
+			}
+			return d.got() == waits && d.isAbout(`^CREATE INDEX ON jobs`) && strings.Contains(d.schema[1], "PARTITION BY") && slices.ContainsFunc(sessionNames, isReader)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "An `UPDATE` that moves a row to another slice waits for `FOR KEY SHARE` locks on it.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			isStronger := d.aspect == "strengths jobs" || d.got() == waits
@@ -70,7 +87,7 @@ var acceptedDifferences = []acceptedDifference{
 	{
 		page: "transactions.md", sentence: "`SKIP LOCKED` also skips rows that have changed since the statement began.",
 		applies: func(_ *lockStep, d *divergence) bool {
-			return d.want() == "ERROR 40001" && d.isInTransaction(d.session(), `SKIP LOCKED`) && d.isAbout(`SKIP LOCKED|^FETCH`)
+			return strings.HasSuffix(d.want(), "ERROR 40001") && d.isInTransaction(d.session(), `SKIP LOCKED`) && d.isAbout(`SKIP LOCKED|^FETCH`)
 		},
 	},
 	{
@@ -87,6 +104,20 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "A transaction without writes never fails for this reason",
+		// PostgreSQL also fails readers, and writers whose reads are unchanged or whose COMMIT is yet to come.
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) == "SERIALIZABLE" && strings.HasSuffix(d.want(), dependencies)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "The new row may hide the old one, where PostgreSQL shows both.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			// After such an insert, PostgreSQL's snapshot has two rows with one key.
+			return d.kind() == "answer" && d.level(d.session()) != "" && d.hasReusedKey()
+		},
+	},
+	{
 		page: "transactions.md", sentence: "A transaction with DDL locks the tables that it has read in `SHARE` mode when it commits.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			return d.level(d.session()) == "SERIALIZABLE" && d.isAbout(`^COMMIT`) && (d.got() == waits || d.got() == "ERROR 40001") &&
@@ -100,8 +131,8 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
-		page: "transactions.md", sentence: "An open cursor or a deferred check of the same transaction prevents less DDL than in PostgreSQL.",
-		applies: func(_ *lockStep, d *divergence) bool { return d.want() == "ERROR 55006" },
+		page: "transactions.md", sentence: "Which DDL an open cursor or a deferred check of the same transaction prevents differs from PostgreSQL in details.",
+		applies: func(_ *lockStep, d *divergence) bool { return d.want() == "ERROR 55006" || d.got() == "ERROR 55006" },
 	},
 	{
 		page: "transactions.md", sentence: "Its result is as if it had begun after the wait.",
@@ -117,8 +148,20 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
-		page: "transactions.md", sentence: "A row that has changed since the snapshot fails a statement only after the wait for its lock.",
-		applies: func(_ *lockStep, d *divergence) bool { return d.want() == "ERROR 40001" && d.got() == waits },
+		page: "transactions.md", sentence: "It may also wait first, for a row that has changed since the snapshot or for another of its rows.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			hasFailed := isFailure(d.want() + d.postgres[len(d.steps)-1]["notices "+d.session()])
+			return d.got() == waits && (strings.HasSuffix(d.want(), "ERROR 40001") || hasFailed && d.isAbout(severalRows))
+		},
+	},
+	{
+		page: "transactions.md", sentence: "fails with 40001 if it reads a table that was dropped or truncated after its snapshot",
+		applies: func(_ *lockStep, d *divergence) bool {
+			if d.level(d.session()) == "" || !strings.HasSuffix(d.got(), "ERROR 40001") {
+				return false
+			}
+			return slices.ContainsFunc(d.steps, func(s step) bool { return s.session != d.session() && strings.HasPrefix(s.sql, "TRUNCATE") })
+		},
 	},
 	{
 		page: "transactions.md", sentence: "A statement that waits for a table lock takes its snapshot after the wait",
@@ -190,12 +233,12 @@ func (l *lockStep) isAsAfterWait(d *divergence) bool {
 // isBoundToFail reports whether Fasti has answered with an error where PostgreSQL waits, and PostgreSQL gives the
 // same answer after the wait, whether the other sessions commit or roll back.
 func (l *lockStep) isBoundToFail(d *divergence) bool {
-	if d.want() != waits || !strings.Contains(d.got()+d.fasti[len(d.fasti)-1]["notices "+d.session()], "ERROR") {
+	if d.want() != waits || !isFailure(d.got()+d.fasti[len(d.fasti)-1]["notices "+d.session()]) {
 		return false
 	}
 	return !slices.ContainsFunc([]string{"COMMIT", "ROLLBACK"}, func(end string) bool {
 		p := d.program
-		p.steps = slices.Clone(p.steps)
+		p.steps, p.isPatient = slices.Clone(p.steps), true
 		for _, name := range sessionNames {
 			if name != d.session() {
 				p.steps = append(p.steps, step{session: name, sql: end})
@@ -204,6 +247,26 @@ func (l *lockStep) isBoundToFail(d *divergence) bool {
 		_, seen := l.postgres.direct(p, nil)
 		return !slices.ContainsFunc(seen[min(len(seen), len(d.steps)):], func(o observation) bool { return o[d.aspect] == d.got() })
 	})
+}
+
+// hasReusedKey reports whether the observer has seen a key disappear during the transaction of the session that
+// differs, and an earlier statement of that transaction has made a key of the same table.
+func (d *divergence) hasReusedKey() bool {
+	indexes := d.transaction(d.session())
+	idsOf := func(o observation, table string) []string { return firstColumns.FindAllString(o["rows "+table], -1) }
+	for _, table := range []string{"jobs", "marks"} {
+		makesKey := regexp.MustCompile(`INTO ` + table + `|UPDATE ` + table + ` t1 SET (id|q|u) `)
+		for at := indexes[0] + 1; at < len(d.steps); at++ {
+			now := idsOf(d.postgres[at], table)
+			hasLostKey := slices.ContainsFunc(idsOf(d.postgres[at-1], table), func(id string) bool { return !slices.Contains(now, id) })
+			if hasLostKey && slices.ContainsFunc(indexes, func(i int) bool {
+				return makesKey.MatchString(d.steps[i].sql) && (i < indexes[len(indexes)-1] || d.isAbout(`(`+makesKey.String()+`).* && `))
+			}) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // updatesOwnRow reports whether the transaction of the session that differs has updated jobs after another write of it.
@@ -332,6 +395,9 @@ func (d *divergence) hasWritten(session string) (hasWritten bool) {
 	return hasWritten
 }
 
+// severalRows matches the statements that may lock or write more than one row.
+const severalRows = `\), \(|SELECT t[12]\.|WHERE \(?(NOT |EXISTS|t1\.(q|n|id [^=]))|\(SELECT| OR `
+
 var (
 	writesRows  = regexp.MustCompile(`INSERT INTO|DELETE FROM|MERGE INTO|UPDATE \w+ (t1 )?SET`)
 	changedRows = regexp.MustCompile(`(INSERT 0|UPDATE|DELETE|MERGE) [1-9]`)
@@ -340,9 +406,10 @@ var (
 	// isStopped matches the answer of a statement that has not got a row lock.
 	isStopped = regexp.MustCompile(`^waits$|ERROR (55P03|40001)$`)
 	// forTable matches a result of causeQuery if the process waits for a table, and not for a row.
-	forTable    = regexp.MustCompile(`^\(\w+,\w+Lock\)`)
-	secondWrite = regexp.MustCompile(`(INTO|UPDATE) jobs.* && .*(UPDATE jobs|INTO jobs[^&]* UPDATE SET)`)
-	endsFailure = regexp.MustCompile(`^(COMMIT|ROLLBACK)`)
+	forTable     = regexp.MustCompile(`^\(\w+,\w+Lock\)`)
+	secondWrite  = regexp.MustCompile(`(INTO|UPDATE) jobs.* && .*(UPDATE jobs|INTO jobs[^&]* UPDATE SET)`)
+	firstColumns = regexp.MustCompile(`\(\d+,`)
+	endsFailure  = regexp.MustCompile(`^(COMMIT|ROLLBACK)`)
 )
 
 // TestAcceptedDifferencesAreInTheManual looks for each entry's sentence on its page, whatever the line breaks.

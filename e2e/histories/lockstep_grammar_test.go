@@ -3,6 +3,7 @@ package histories
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -27,6 +28,9 @@ var baseSchema = append([]string{
 	// A sequence counts the calls, because no rollback hides them there.
 	`CREATE FUNCTION counted(x int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
 		PERFORM nextval('calls'); {|RAISE NOTICE 'counted %', x;} RETURN x; END $$`,
+	// violations tries the deferred constraints, and takes that back by an error of its own.
+	`CREATE FUNCTION violations() RETURNS int LANGUAGE plpgsql AS $$ BEGIN SET CONSTRAINTS ALL IMMEDIATE; RAISE SQLSTATE 'P0099';
+		EXCEPTION WHEN SQLSTATE 'P0099' THEN RETURN 0; WHEN integrity_constraint_violation THEN RAISE NOTICE 'caught ERROR'; RETURN 1; END $$`,
 }, nestedFunctions...)
 
 // features are the optional parts of a schema. A program has each with a chance of one in four.
@@ -90,6 +94,9 @@ var dataSteps = []weighted{
 	{1, `UPDATE jobs t1 SET {u = <constant>|ts = ts + interval '1 day'} WHERE id = <constant> <returning>`},
 	{1, `MERGE INTO <table> t1 USING (VALUES (<constant>)) v (id) ON t1.id = v.id WHEN MATCHED THEN {DELETE|UPDATE SET n = t1.n + 1}
 		WHEN NOT MATCHED THEN INSERT (id, q, n) VALUES (v.id, 1, 1)`},
+	// Keys come and go, also within the snapshots of other sessions.
+	{2, `DELETE FROM <table> t1 WHERE id = <key> <returning>`},
+	{2, `<insert> VALUES (<key>, 1, <constant>) {||<upsert>}`},
 	// Most of these change nothing.
 	{2, `DELETE FROM <table> WHERE id = <constant> + 20 && <insert> VALUES <row> ON CONFLICT DO NOTHING`},
 	{2, `SELECT t1.id, counted(t1.n) FROM <table> t1 WHERE <t1.simple> ORDER BY <t1.order> {|LIMIT <constant>}`},
@@ -107,6 +114,7 @@ var dataSteps = []weighted{
 // blockSteps need a transaction block. Other sessions' steps can come between those that && separates.
 var blockSteps = []weighted{
 	{3, `SAVEPOINT p`},
+	{2, `{<visit>|UPDATE jobs SET u = u + 4 WHERE id = <constant>} && SELECT violations()`},
 	{2, `SAVEPOINT p && {<visit>|<statement>} && {ROLLBACK TO|ROLLBACK TO|RELEASE} p`},
 	{1, `LOCK TABLE <table> IN {ROW SHARE|ROW EXCLUSIVE|SHARE UPDATE EXCLUSIVE|SHARE|SHARE ROW EXCLUSIVE|EXCLUSIVE|ACCESS EXCLUSIVE} MODE {||NOWAIT}`},
 	{1, `SAVEPOINT p && LOCK TABLE <table> IN {SHARE|EXCLUSIVE} MODE && SELECT id, n FROM <table> && {ROLLBACK TO|RELEASE} p`},
@@ -174,6 +182,8 @@ type program struct {
 	seed             uint64
 	schema, features []string
 	steps            []step
+	// isPatient lets several statements wait at once.
+	isPatient bool
 }
 
 // setup returns the statements that prepare an empty database for the steps.
@@ -267,9 +277,21 @@ func dealWeighted(g *generator, list []weighted) (templates []string) {
 	return templates
 }
 
+var innerLockClause = regexp.MustCompile(`FOR (UPDATE|NO KEY UPDATE|SHARE|KEY SHARE)( SKIP LOCKED| NOWAIT)? ` + regexp.QuoteMeta(innerLockMark))
+
+// drawSQL expands the template of some steps. Those that write get no inner locks, because such a subquery in
+// PostgreSQL misses the rows that its own statement happens to have changed so far.
+func drawSQL(g *generator, template string) string {
+	sql := g.statement(template)
+	if writesRows.MatchString(sql) {
+		return innerLockClause.ReplaceAllString(sql, "")
+	}
+	return sql
+}
+
 // textSteps returns a step for each statement of a template.
 func textSteps(g *generator, template string) (steps []step) {
-	for sql := range strings.SplitSeq(g.statement(template), " && ") {
+	for sql := range strings.SplitSeq(drawSQL(g, template), " && ") {
 		steps = append(steps, step{sql: sql, arguments: g.arguments(sql)})
 	}
 	return steps
@@ -277,7 +299,7 @@ func textSteps(g *generator, template string) (steps []step) {
 
 // drawDataStep expands a template and chooses its form. The step lacks its session and its arguments.
 func drawDataStep(g *generator, template, function string) step {
-	s := step{sql: g.statement(template), form: oneOf(g, []form{asText, asPrepared, asFunction})}
+	s := step{sql: drawSQL(g, template), form: oneOf(g, []form{asText, asPrepared, asFunction})}
 	statements := strings.Split(withParameters(s.sql), " && ")
 	if s.form != asFunction && (s.form != asPrepared || len(statements) == 1) {
 		return s

@@ -24,6 +24,9 @@ type observation map[string]string
 // waits is the answer of a session whose statement waits for another session's lock.
 const waits = "waits"
 
+// dependencies is the answer after PostgreSQL has found a dangerous pattern among serializable transactions.
+const dependencies = "ERROR 40001 for dependencies"
+
 // stage is a server on which programs run one after the other.
 type stage struct {
 	t *testing.T
@@ -150,7 +153,9 @@ func describe(results []*pgconn.Result, err error) string {
 		}
 	}
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
-		parts = append(parts, "ERROR "+refusal.Code)
+		if parts = append(parts, "ERROR "+refusal.Code); strings.Contains(refusal.File, "predicate.c") {
+			parts[len(parts)-1] = dependencies
+		}
 	} else if err != nil {
 		parts = append(parts, "ERROR XX000 "+err.Error())
 	}
@@ -245,8 +250,7 @@ func (f *performance) settle(name string, o observation, grace time.Duration) {
 			return
 		case <-time.After(2*time.Millisecond + time.Since(began)/4):
 		}
-		isLate := time.Since(began) >= grace
-		if f.look("SELECT pg_blocking_pids(%d) && ARRAY[%s]", a.conn.PID(), strings.Join(pids, ",")) == "(t)" && isLate {
+		if time.Since(began) >= grace && f.look("SELECT pg_blocking_pids(%d) && ARRAY[%s]", a.conn.PID(), strings.Join(pids, ",")) == "(t)" {
 			if o["answer "+name] = waits; !f.isFasti {
 				o["cause "+name] = f.look(causeQuery, a.conn.PID())
 			}
@@ -411,7 +415,11 @@ func (s *stage) direct(p program, settings map[string]string) (sent []step, seen
 			}
 			send(rollback)
 		}
-		if send(next); len(f.waiting()) > 1 {
+		// PostgreSQL finds some deadlocks without its timer. Which member of a cycle fails is left open, so the program ends.
+		if send(next); strings.Contains(fmt.Sprint(seen[len(seen)-1]), "40P01") {
+			return sent[:len(sent)-1], seen[:len(seen)-1]
+		}
+		if len(f.waiting()) > 1 && !p.isPatient {
 			send(step{session: next.session, form: asCancel})
 		}
 	}

@@ -65,6 +65,8 @@ type lockStep struct {
 }
 
 func startLockStep(t *testing.T) *lockStep {
+	// The servers run one small statement at a time, so further threads would only spin.
+	t.Setenv("GOMAXPROCS", "1")
 	// Autovacuum would take locks and transaction IDs at moments of its own.
 	oracle := fastitest.StartPostgres18(t, "-c", "fsync=off", "-c", "jit=off", "-c", "autovacuum=off", "-c", "log_min_messages=fatal")
 	l := &lockStep{
@@ -106,7 +108,7 @@ func (d *divergence) kind() string { return strings.Fields(d.aspect)[0] }
 var kinds = []string{"setup", "change", "answer", "status", "rows", "notices", "calls", "echoes", "notifications", "locks", "strengths", "advisory", "xmin"}
 
 // differingAspects returns the aspects in which two observations differ, in the order of kinds.
-func differingAspects(a, b observation) (aspects []string) {
+func differingAspects(a, b observation, actor string) (aspects []string) {
 	both := maps.Clone(a)
 	maps.Copy(both, b)
 	for _, kind := range kinds {
@@ -115,6 +117,10 @@ func differingAspects(a, b observation) (aspects []string) {
 				aspects = append(aspects, aspect)
 			}
 		}
+	}
+	// The answer of the session that has acted may be the cause of another session's.
+	if i := slices.Index(aspects, "answer "+actor); i > 0 {
+		aspects[0], aspects[i] = aspects[i], aspects[0]
 	}
 	return aspects
 }
@@ -137,7 +143,7 @@ func (l *lockStep) compare(p program) *divergence {
 		if len(f.waiting()) > 0 {
 			l.waited++
 		}
-		for _, d.aspect = range differingAspects(d.fasti[i], expected[i]) {
+		for _, d.aspect = range differingAspects(d.fasti[i], expected[i], s.session) {
 			reason, goesOn := l.excuse(d)
 			if reason == "" {
 				return d

@@ -94,7 +94,7 @@ var statementMutants = []mutant{
 		{"kv/txn/forward.go", "readTS > f.stamp.first", "readTS == 0"},
 	}},
 	{"a cancellation drops the reply of a forwarded write", [2]string{"kv/cluster/sim", "TestCancelledForwarding"}, []edit{
-		{"kv/txn/forward.go", "f.cancel(streaming, hangUp, patience) })", "hangUp(nil) })"},
+		{"kv/txn/forward.go", "f.cancel(streaming, hangUp, patience) })", "_ = patience; hangUp(nil) })"},
 		{"kv/txn/forward.go", "case errors.Is(err, wire.ErrUnreachable) ||", "case ctx.Err() != nil || errors.Is(err, wire.ErrUnreachable) ||"},
 	}},
 
