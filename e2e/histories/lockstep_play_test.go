@@ -266,6 +266,7 @@ func (f *performance) settle(name string, o observation, grace time.Duration) {
 // causeQuery returns the mode for which a process waits, and each mode that another has or wants on that table.
 // It is not compared, but tells the accepted differences why PostgreSQL waits.
 const causeQuery = `SELECT DISTINCT w.mode, h.mode FROM pg_locks w LEFT JOIN pg_locks h ON w.locktype = 'relation' AND h.relation = w.relation AND h.pid <> w.pid
+	AND h.mode <> 'SIReadLock'
 	WHERE w.pid = %d AND NOT w.granted`
 
 func (o observation) set(aspect, value string) {
