@@ -331,3 +331,23 @@ func TestDumpOfSchema(t *testing.T) {
 	script(t, to.Connect(t), "SET search_path = plant; "+totals+` -- 744 744
 		INSERT INTO m VALUES ('2024-01-06', 2, 1) -- 23514`)
 }
+
+// Only the load of a dump pauses a retention, and the node then reports that.
+func TestPausedRetentionIsReported(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	server := fastitest.Start(t, "--in-memory")
+	conn := server.Connect(t)
+	load := func(settings, isPaused string) {
+		script(t, conn, settings)
+		_, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader("2020-01-01\n"), "COPY public.m FROM STDIN")
+		require.NoError(t, err)
+		script(t, conn, "SELECT retention_paused FROM fasti.tables -- "+isPaused)
+	}
+	script(t, conn, "CREATE TABLE m (ts timestamptz NOT NULL) WITH (retention = '30 days')")
+	load("SET check_function_bodies = off", "f")
+	load("SET search_path = ''", "t")
+	server.AwaitMetrics(t, map[string]float64{"fasti_retentions_paused": 1})
+	_, health := server.Get(t, "/healthz")
+	require.Contains(t, health, "retention is paused")
+}
