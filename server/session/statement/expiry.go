@@ -116,14 +116,19 @@ func (r *Runner) beginWithoutExpired(ctx context.Context, st *Statement) (*Plan,
 	if _, err := r.Tx.TxnAtSnapshot(ctx); err != nil { // it advances the expiry time
 		return nil, err
 	}
-	if err := r.Engine.CheckClock(r.Tx.expiryTime()); err != nil {
-		return nil, err
-	}
+	// A doubt about the clock stops the statement only if it would cost a row. The error undoes the deletes.
+	doubt, hasDeleted := r.Engine.CheckClock(r.Tx.expiryTime()), false
 	for _, t := range tables {
 		purge := foreignkey.Statement{Text: "DELETE FROM " + expiry.TableAs(t) + " WHERE " + expiry.Condition(t, r.Tx.expiryTime())}
-		if err := r.runInternal(ctx, func() foreignkey.Statement { return purge }, func(*vector.Batch) {}); err != nil {
+		if doubt != nil {
+			purge.Text += " RETURNING 1"
+		}
+		if err := r.runInternal(ctx, func() foreignkey.Statement { return purge }, func(b *vector.Batch) { hasDeleted = hasDeleted || b != nil && b.Count() > 0 }); err != nil {
 			return nil, err
 		}
+	}
+	if doubt != nil && hasDeleted {
+		return nil, doubt
 	}
 	return r.PlanAtSnapshot(ctx, st) // the catalog may have changed meanwhile
 }
