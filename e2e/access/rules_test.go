@@ -82,8 +82,8 @@ func TestRules(t *testing.T) {
 		}
 	}
 
-	// These names lead to the database fasti, which is closed to bob.
-	require.Equal(t, "28000", c.at("127.0.0.5").login("user=bob dbname=bob password=pw"))
+	// No other name opens the database fasti, which is closed to bob.
+	require.Equal(t, "3D000", c.at("127.0.0.5").login("user=bob dbname=bob password=pw"))
 	require.Equal(t, http.StatusUnauthorized, c.at("127.0.0.5").status("/write?db=public&u=bob&p=pw", "m v=1"))
 
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 200, "/ping": 204, "/metrics": 200, "/debug/pprof/": 401} {

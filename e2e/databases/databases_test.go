@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -73,9 +74,12 @@ func TestPrivileges(t *testing.T) {
 	s := fastitest.Start(t, "--in-memory")
 	admin := connect(t, s, "fasti", "fasti")
 	admin.run("CREATE USER ada CREATEDB", "CREATE USER bob")
-	// A role without a database of its own name gets the default one.
-	ada, bob := connect(t, s, "ada", "ada"), connect(t, s, "bob", "")
-	require.Equal(t, "fasti", bob.run("SELECT current_database()"))
+	// As in PostgreSQL, a client that names no database asks for that of its role's name.
+	for _, name := range []string{"bob", ""} {
+		_, err := pgx.Connect(t.Context(), dsn(s, "bob", name))
+		require.ErrorContains(t, err, `database "bob" does not exist (SQLSTATE 3D000)`)
+	}
+	ada, bob := connect(t, s, "ada", "fasti"), connect(t, s, "bob", "fasti")
 	bob.fails("42501", "CREATE DATABASE shop")
 	ada.fails("42501", "CREATE DATABASE shop OWNER bob")
 	ada.fails("42501", "CREATE DATABASE shop TEMPLATE postgres")
