@@ -127,8 +127,8 @@ func FuzzAnswer(f *testing.F) {
 }
 
 // Builds with the same release number can differ in their encoding of plans. Only a new protocol makes their
-// coordinators run a fragment themselves, instead of failing the query. So the two numbers must rise together.
+// coordinators run a fragment themselves, instead of failing the query. So the protocol must rise whenever the encoding does.
 func TestProtocolFollowsPlanEncoding(t *testing.T) {
 	encoding := int(physical.Encode(sampleRequest().plan)[0])
-	require.Equal(t, [2]int{8, 8}, [2]int{protocol, encoding})
+	require.Equal(t, [2]int{9, 8}, [2]int{protocol, encoding})
 }

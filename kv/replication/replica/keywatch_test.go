@@ -17,7 +17,7 @@ func TestKeyWatch(t *testing.T) {
 	g := &Group{}
 	g.m = new(machine)
 	m := g.m
-	m.shards.inUse = map[schema.ShardID]*shard{s.id: s}
+	m.shards = &shardSet{inUse: map[schema.ShardID]*shard{s.id: s}}
 	keyOf := func(key string) []byte { return append(keys.AppendRowPrefix(nil, m.gid, s.id), key...) }
 	// apply shows the watches an entry. It calls meanwhile after the entry's writes.
 	apply := func(meanwhile func(), writes ...mvcc.Write) {
