@@ -541,7 +541,8 @@ func (w *table) lockKey(ctx context.Context, l *writebuf.Buffer, shard schema.Sh
 		return nil
 	}
 	if w.removedKeys == nil {
-		w.removedKeys = &locker{w: w, strength: replica.Update}
+		// The purpose makes ON CONFLICT wait until it is known whether the key is free.
+		w.removedKeys = &locker{w: w, strength: replica.Update, purpose: rowlock.ToWrite}
 	}
 	err := w.removedKeys.add(ctx, l, shard, mvcc.Retract, index, key)
 	if err != nil {
