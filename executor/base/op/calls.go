@@ -48,3 +48,10 @@ func (m *CallMemo) Keep(c Call, result vector.Datum) {
 		m.calls, m.results = append(m.calls, c), append(m.results, result)
 	}
 }
+
+// Forget follows a call that may have changed a setting, which stable functions may read. m may be nil.
+func (m *CallMemo) Forget() {
+	if m != nil {
+		m.calls, m.results = m.calls[:0], m.results[:0]
+	}
+}
