@@ -258,7 +258,7 @@ func (t *timeline) downtime(i int) (from, to int64) {
 
 // findDate returns the only timestamp that belongs to a date, or Ambiguous.
 func (t *timeline) findDate(date, now int64) schema.Timestamp {
-	var found []schema.Timestamp
+	var found, whileOff []schema.Timestamp
 	for i, e := range t.Eras {
 		end := now + MaxAhead.Milliseconds()
 		if i+1 < len(t.Eras) {
@@ -271,8 +271,12 @@ func (t *timeline) findDate(date, now int64) schema.Timestamp {
 		if e.From <= date+e.Offset && date+e.Offset < end {
 			found = append(found, LastOfMillisecond(time.UnixMilli(date+e.Offset)))
 		} else if from, to := t.downtime(i); from <= date && date < to {
-			found = append(found, e.Resumed-1) // nothing has changed while the node was off
+			whileOff = append(whileOff, e.Resumed-1) // nothing has changed while the node was off
 		}
+	}
+	// A downtime may really be a step of the clock between two terms. So it counts only for dates that no era has shown.
+	if len(found) == 0 {
+		found = whileOff
 	}
 	if len(found) != 1 {
 		return Ambiguous
