@@ -300,7 +300,7 @@ func (l *ledger) deletedBeforeBounds() {
 	delete(l.known, 0)
 }
 
-// An insert waits for the transaction that is deleting its key, and then restarts instead of failing.
+// An insert waits for the transaction that is deleting its key, and then succeeds.
 func (l *ledger) insertWaitsForDelete() {
 	l.closeNow()
 	inserted := make(chan error, 1)
@@ -310,7 +310,7 @@ func (l *ledger) insertWaitsForDelete() {
 		time.Sleep(500 * time.Millisecond)
 		return err
 	}))
-	require.ErrorIs(l.t, <-inserted, txn.ErrConflict)
+	require.NoError(l.t, <-inserted)
 }
 
 // The shard that checks the keys stays although it is empty, until the closed ones are empty too.
