@@ -108,11 +108,6 @@ func (f functions) function(id function.ID, sig *function.Signature) func(*op.Co
 			f.s.auditCall(sig)
 			return f.Reader.Function(id)(q, args)
 		}
-	case sig != nil && sig.Name == "set_config":
-		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
-			q.Calls.Forget()
-			return f.Reader.Function(id)(q, args)
-		}
 	case sig != nil && sig.Name == "compact":
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
 			return maintenance.Compact(f.s.forMaintenance(), q, args)

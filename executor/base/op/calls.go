@@ -21,12 +21,18 @@ type Call struct {
 // then repeat a scan without repeating the calls in its conditions. A statement that calls functions has only one
 // goroutine, so the memo needs no lock.
 type CallMemo struct {
+	// Settings counts the changes of the session's settings. A function or a trigger may change one that a stable
+	// function reads, so the results hold only as long as that count is changes.
+	Settings interface{ Changes() uint64 }
+	changes  uint64
+
 	calls   []Call
 	results []vector.Datum
 }
 
 // Result returns the result of an equal call.
 func (m *CallMemo) Result(c Call) (_ vector.Datum, ok bool) {
+	m.dropOutdated()
 	for i, known := range m.calls {
 		if known.Function == c.Function && slices.EqualFunc(known.Args, c.Args, isSameDatum) && slices.Equal(known.Types, c.Types) {
 			return m.results[i], true
@@ -40,6 +46,7 @@ func isSameDatum(a, b vector.Datum) bool { return a == b && (a.F != 0 || 1/a.F =
 
 // Keep remembers the result of a call, if there is room.
 func (m *CallMemo) Keep(c Call, result vector.Datum) {
+	m.dropOutdated()
 	size := len(result.S)
 	for _, arg := range c.Args {
 		size += len(arg.S)
@@ -49,9 +56,8 @@ func (m *CallMemo) Keep(c Call, result vector.Datum) {
 	}
 }
 
-// Forget follows a call that may have changed a setting, which stable functions may read. m may be nil.
-func (m *CallMemo) Forget() {
-	if m != nil {
-		m.calls, m.results = m.calls[:0], m.results[:0]
+func (m *CallMemo) dropOutdated() {
+	if now := m.Settings.Changes(); now != m.changes {
+		m.changes, m.calls, m.results = now, m.calls[:0], m.results[:0]
 	}
 }

@@ -37,6 +37,8 @@ type Variables struct {
 	values atomic.Pointer[Values]
 	// size is the bytes of session and local. allocated adds up all that was ever stored or copied.
 	size, allocated int64
+	// changes is the result of Changes.
+	changes uint64
 	// isChanging is set during Together.
 	isChanging bool
 	// watcher is the function of Watch, or nil.
@@ -356,7 +358,12 @@ func (v *Variables) RestoreLocal(s Snapshot, name string) {
 	v.recount()
 }
 
+// Changes returns a number that grows whenever a parameter is set or reset.
+func (v *Variables) Changes() uint64 { return v.changes }
+
+// unshare precedes each change of session and local.
 func (v *Variables) unshare() {
+	v.changes++
 	if v.shared {
 		v.allocated += entryBytes * int64(len(v.session)+len(v.local))
 		v.session, v.local, v.shared = maps.Clone(v.session), maps.Clone(v.local), false

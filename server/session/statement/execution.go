@@ -156,8 +156,9 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 		r.Tx.frame.plan, q.CallsRoutines = p, true
 		r.Tx.LockEagerly()
 		// The settings, which a stable function may read, can change between two fetches from a cursor.
-		if !p.ChangesSettings && how.Lifetime == WithinRun && q.Off.Allows(optimization.CallMemos) {
-			q.Calls = new(op.CallMemo)
+		// So can the value of currval between two rows.
+		if !p.ChangesSettings && !p.RecallsValues && how.Lifetime == WithinRun && q.Off.Allows(optimization.CallMemos) {
+			q.Calls = &op.CallMemo{Settings: r.Vars}
 		}
 	}
 	// Functions, later statements and the body of a loop use the transaction between two rows. A worker

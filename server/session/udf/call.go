@@ -37,6 +37,9 @@ func (r *Runtime) CallRestricted(q *op.Context, site *system.RoutineSite, args [
 }
 
 func (r *Runtime) callFunction(f *Frame, site *system.RoutineSite, inputs []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
+	// The frame borrows the caller's context. Its expressions must see its own writes, and not the caller's remembered calls.
+	defer func(q *op.Context, calls *op.CallMemo) { q.Calls = calls }(f.q, f.q.Calls)
+	f.q.Calls = nil
 	c, err := r.findCallee(site.Function, site.Args, site.Results, nil)
 	if err != nil {
 		return vector.Datum{}, err

@@ -78,9 +78,6 @@ func callRoutine(q *op.Context, sig *function.Signature, site *RoutineSite, args
 		values[i] = vector.At(a, row)
 	}
 	isConstant := !slices.ContainsFunc(args, func(a *vector.Vector) bool { return a.Form != vector.Const })
-	if sig.Volatility == function.Volatile {
-		defer q.Calls.Forget()
-	}
 	if q.Calls == nil || emit != nil || sig.Volatility == function.Volatile || !isConstant {
 		return caller.CallRoutine(q, site, values, emit)
 	}
