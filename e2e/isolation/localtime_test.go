@@ -43,6 +43,7 @@ func TestLocalTimes(t *testing.T) {
 		{create + "WITH (retention = '6 hours', time_zone = 'asia/tokyo')", "Asia/Tokyo"},
 		{create + "WITH (retention = '6 hours'); ALTER DATABASE fasti SET timezone = 'America/Denver'", "America/Denver"},
 		{create + "WITH (retention = '6 hours'); ALTER ROLE fasti SET TIME ZONE -11", "-11"},
+		{"SET timezone = 'America/New_York';" + create + "WITH (retention = '6 hours')", "-11"}, // that role is further west
 	} {
 		run(c.setUp, "SET timezone = '"+c.zone+"'", fill, "VACUUM t")
 		require.Equal(t, []int32{0, 4}, ages(), c.setUp)

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -70,10 +71,15 @@ func (b *binder) assumeZone(t *schema.Table) {
 		return
 	}
 	zone := cmp.Or(b.Options.Values.Zone, time.UTC)
-	_, winter := time.Date(2025, time.January, 1, 0, 0, 0, 0, zone).Zone()
-	_, summer := time.Date(2025, time.July, 1, 0, 0, 0, 0, zone).Zone()
+	january := time.Date(2025, time.January, 1, 0, 0, 0, 0, zone)
+	_, winter := january.Zone()
+	_, summer := january.AddDate(0, 6, 0).Zone()
 	behind := -min(winter, summer)
 	if behind <= 0 {
+		return
+	}
+	// Without a zone, retention waits for that of every role. The guess must not undo that for a role further west.
+	if view := b.Options.View; view != nil && policy.RetentionTime(view, t, january, b.Options.Values.Zones).Before(schema.WallClock(january, zone)) {
 		return
 	}
 	t.Zone = zone.String()

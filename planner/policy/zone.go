@@ -28,6 +28,12 @@ func RetentionTime(view *catalog.View, t *schema.Table, now time.Time, zones *va
 		settings = append(settings, role.Role.Settings...)
 	}
 	readings := []time.Time{now}
+	// The source of a continuous aggregate may have got its zone only later.
+	if o := view.All().ObjectByID(t.RollupID()); t.RollupID() != 0 && o != nil {
+		if source := view.All().RollupSource(o); source != nil {
+			readings = append(readings, source.Present(now))
+		}
+	}
 	for _, setting := range settings {
 		if name, text, _ := strings.Cut(setting, "="); strings.EqualFold(name, "timezone") {
 			if hours, err := strconv.ParseFloat(text, 64); err == nil && hours > -200 && hours < 0 { // east of UTC, unlike in a POSIX zone
