@@ -78,6 +78,22 @@ func TestMapping(t *testing.T) {
 		c.post(204, inSeconds, "levels cm=2 2\nplain cm=2 2")
 		c.expect("SELECT extract(epoch FROM measured_at)::int, (SELECT sum(extract(epoch FROM ts))::int FROM plain) FROM levels", "2|3")
 	})
+	run("a refused request changes no mapping", func(c client) {
+		c.exec(`CREATE TABLE guarded (time timestamptz PRIMARY KEY, note text, v float8); CREATE ROLE clerk LOGIN; GRANT INSERT (time) ON guarded TO clerk`)
+		c.post(403, inSeconds+"&u=clerk&db=other", "guarded,note=x v=1 1")
+		c.expect("SELECT unnest(reloptions) FROM pg_class WHERE relname = 'guarded'")
+	})
+	run("a key that a trigger fills", func(c client) {
+		c.exec(`CREATE TABLE filled (time timestamptz, host text, v float8, UNIQUE (host, time));
+			CREATE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.host := coalesce(NEW.host, ''none''); RETURN NEW; END';
+			CREATE TRIGGER fill BEFORE INSERT ON filled FOR EACH ROW EXECUTE FUNCTION fill()`)
+		c.post(204, inSeconds, "filled v=1 1")
+		c.expect("SELECT host FROM filled", "none")
+	})
+	run("local times east of UTC", func(c client) {
+		c.exec("CREATE TABLE tokyo (time timestamp, v float8) WITH (time_zone = 'Asia/Tokyo', retention = '100 years')")
+		require.Contains(c.t, c.post(400, inSeconds, "tokyo v=1 1"), "Asia/Tokyo")
+	})
 	run("typed tags beside a series ID", func(c client) {
 		c.exec("CREATE TABLE hashed (time timestamptz, series_id bigint, core int, v float8, PRIMARY KEY (series_id, time))")
 		c.post(204, inSeconds, "hashed,core=1 v=1 1")

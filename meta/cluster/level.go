@@ -61,6 +61,8 @@ const (
 	LevelTableZones = 17
 	// LevelNotifyTurns lets commits with notifications take their turns at the manager. An earlier release lacks those requests.
 	LevelNotifyTurns = 17
+	// LevelResourceLabels adds the label otel_resource to series. An earlier release would store the same counters in other series.
+	LevelResourceLabels = 17
 )
 
 // Levels is the range of levels that a program supports.

@@ -37,6 +37,7 @@ func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 			return nil
 		},
 		IsReady: n.takesClients, Strict: n.opts.Config.IngestStrict, MaxMemory: n.memory.Ingest, PromQL: n.opts.PromQL,
+		Level:       func() uint32 { return n.cluster.View().Level() },
 		Promoted:    strings.Fields(strings.ReplaceAll(n.opts.Config.OTLPPromote, ",", " ")),
 		IsEncrypted: admin.IsEncrypted, Metrics: metrics, Logger: n.log.With(slog.String("component", "ingest")),
 	})

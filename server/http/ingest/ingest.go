@@ -37,7 +37,7 @@ type Database interface {
 	Authenticate(context.Context, pgwire.Credentials) (pgwire.Proof, error)
 }
 
-// Options configures a Handler. All fields but Promoted and PromQL are required.
+// Options configures a Handler. All fields but Level, Promoted and PromQL are required.
 type Options struct {
 	// Database returns nil while the node cannot run statements.
 	Database func() Database
@@ -52,6 +52,8 @@ type Options struct {
 	MaxMemory int64
 	// NodeMemory returns the account that is also charged for all requests, or nil.
 	NodeMemory func() *op.Account
+	// Level returns the level of the cluster. It is asked only while there is a Database. Default: the highest.
+	Level func() uint32
 	// Promoted is sample.Batch.Promoted.
 	Promoted []string
 	// PromQL answers the read requests.

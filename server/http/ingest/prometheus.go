@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/store"
 )
@@ -49,6 +50,7 @@ func (h *Handler) writeSamples(ctx context.Context, w http.ResponseWriter, r *ht
 	err = h.withBody(ctx, r, contentEncoding(r, encoding), func(buf *buffers, memory *reservation) error {
 		batch := &buf.samples
 		batch.Reserve, batch.Promoted = memory.grow, h.opts.Promoted
+		batch.OmitsResourceLabel = h.opts.Level != nil && h.opts.Level() < cluster.LevelResourceLabels
 		if err := decode(batch, buf.body); errors.Is(err, sample.ErrMalformed) {
 			return refuse(http.StatusBadRequest, "%v", err)
 		} else if err != nil {

@@ -100,6 +100,8 @@ type Batch struct {
 	Senders []Sender
 	// Promoted lists the attributes of an OTLP resource that become labels of all its series.
 	Promoted []string
+	// OmitsResourceLabel is set while the cluster is below cluster.LevelResourceLabels.
+	OmitsResourceLabel bool
 	// Reserve, unless nil, is called as the batch grows. Its error ends the decoding.
 	Reserve func(bytes int) error
 

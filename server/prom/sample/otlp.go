@@ -143,7 +143,7 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 			t.identity["instance"] = []byte(instance)
 		}
 	}
-	if rest := slices.DeleteFunc(slices.Clone(t.info), b.promotes); len(rest) > 0 {
+	if rest := slices.DeleteFunc(slices.Clone(t.info), b.promotes); len(rest) > 0 && !b.OmitsResourceLabel {
 		t.identity[resourceLabel] = digest(rest)
 	}
 	t.promoted, t.resourceHash = labelsOf(promoted), hashAttributes(r.GetAttributes())

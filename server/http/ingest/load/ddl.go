@@ -102,8 +102,8 @@ func (l *loader) needDDL(ctx context.Context, plans []*plan) (pending []*plan, e
 		}
 		p.match(l.batch, target, l.mayRecord)
 		if p.records = nil; target != nil && len(p.accepted) > 0 {
-			// A role that may not insert will have its points rejected, and must not change the mapping.
-			if p.records = l.recordStatements(p); len(p.records) > 0 && !l.mayInsert(target) {
+			// A role that may not insert these points will have them rejected, and must not change the mapping.
+			if p.records = l.recordStatements(p); len(p.records) > 0 && !l.mayInsertPoints(p) {
 				p.records = nil
 			}
 		}

@@ -56,7 +56,7 @@ func (p *plan) keyChecker(b *point.Batch) func(point.Point) error {
 		switch {
 		case hasChangingDefault(c):
 			lacking = fmt.Errorf("the key column %q would get a new value each time that the point is sent; use a key such as (series_id, time)", c.Name)
-		case !hasDefault(c) && !c.NotNull && p.isNullDistinct:
+		case !hasDefault(c) && !c.NotNull && p.isNullDistinct && !slices.ContainsFunc(p.target.Triggers, mayFillRow):
 			lacking = fmt.Errorf("the key column %q would be NULL, so a repeat would double the point; declare its index NULLS NOT DISTINCT", c.Name)
 		}
 		isOwn := func(v point.Value) bool { return v.Column == sent }
@@ -191,4 +191,9 @@ func (r rowRange) splitByDefaults(b *point.Batch) (parts []rowRange) {
 		part.rows, part.to = append(part.rows, int32(len(part.accepted))), part.to+1
 	}
 	return parts
+}
+
+// mayFillRow reports whether a trigger can give a new row the values that its point lacks.
+func mayFillRow(t schema.Trigger) bool {
+	return t.ForEachRow && t.Timing == schema.Before && t.Events&schema.OnInsert != 0
 }

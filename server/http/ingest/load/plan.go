@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -155,6 +156,14 @@ func (p *plan) chooseKey() (err error) {
 	t := p.target
 	if p.time, p.isTimeInferred, err = p.chooseTime(); err != nil {
 		return err
+	}
+	// Points are stored in UTC. The retention of a zone that is ahead would take them for hours older than they are.
+	isAhead := func(month time.Month) bool {
+		at := time.Date(2025, month, 1, 0, 0, 0, 0, time.UTC)
+		return t.Present(at).After(at)
+	}
+	if p.time == t.Time && t.Zone != "" && (isAhead(time.January) || isAhead(time.July)) {
+		return fmt.Errorf("points have their time in UTC, but %q is read in %s; use the type timestamptz, or time_zone = 'UTC'", t.Columns[p.time].Name, t.Zone)
 	}
 	if p.key, p.isNullDistinct = t.PrimaryKey(), true; !slices.Contains(p.key, p.time) {
 		p.key = nil

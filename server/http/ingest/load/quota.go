@@ -33,6 +33,18 @@ func (l *loader) mayInsert(t *schema.Table) bool {
 	})
 }
 
+// mayInsertPoints reports whether the role may insert into all existing columns that the accepted points of p fill.
+func (l *loader) mayInsertPoints(p *plan) bool {
+	t := p.target
+	need := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: t.Kind(), Name: t.Name, Need: schema.Insert, Inserted: []schema.ColumnID{t.Columns[p.time].ID}}
+	for _, c := range p.columns {
+		if c.used && c.exists {
+			need.Inserted = append(need.Inserted, t.Columns[c.ordinal].ID)
+		}
+	}
+	return l.mayUseSchema(l.role) && privilege.Check(l.view(), l.role, []*privilege.Access{need}) == nil
+}
+
 func (l *loader) mayUseSchema(role schema.ObjectID) bool {
 	view := l.view()
 	namespace := view.Object(schema.NamespaceObject, "", l.namespace)
