@@ -60,6 +60,10 @@ func (s *Service) writePiece(ctx context.Context, f *folder, t *schema.Table, st
 	}
 	// The files count only if the place is still the one that has the label.
 	if _, err := f.readLabel(ctx, f.Place); err != nil {
+		// If another node's pass has renewed the label, the archive has not failed.
+		if r := *f.record; s.reload(ctx, &r) == nil && r.Writer != f.writer {
+			return nil, errReplaced
+		}
 		return nil, err
 	}
 	done := starts[:len(starts)-len(rest)]
