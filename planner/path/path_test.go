@@ -104,7 +104,7 @@ func TestVolatileFilterStartsNoBranchEarly(t *testing.T) {
 	byChance := expr.Call{Func: "<(float8,float8)", Args: []expr.Expr{expr.Call{Func: "random()", T: float}, expr.Param{N: 2, T: float}}, T: expr.Bool}
 	choice := func(filter ...expr.Expr) *logical.Choose {
 		filter = append(filter, equal(column(1+state), expr.Param{N: 1, T: int8Type}))
-		return all[*logical.Choose](choose(firstTen(scan(1, filter...), column(1+id))))[0]
+		return all[*logical.Choose](choose(firstTen(scan(1, filter...), column(1+owner))))[0]
 	}
 	require.NotEmpty(t, choice().Order)
 	require.Empty(t, choice(byChance).Order)
