@@ -111,8 +111,9 @@ type Prepared struct {
 	Calls bool
 	// Routines reports that it calls user-defined functions or fires triggers.
 	Routines bool
-	// WrittenRollups and Periods are as in bound.Statement.
+	// WrittenRollups, Deletes and Periods are as in bound.Statement.
 	WrittenRollups []schema.ObjectID
+	Deletes        map[schema.TableID]bound.Choice
 	Periods        map[int]string
 	// HidesRows reports that it reads through policies or a security_barrier view. The counts of its operators
 	// then include rows that the role must not know of.
@@ -187,7 +188,7 @@ func PlanCall(c *ddl.Call, o Options) (*Prepared, error) {
 // prepare turns a bound statement into a plan.
 func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 	p := &Prepared{
-		Routines: st.Routines, WrittenRollups: st.WrittenRollups, Periods: st.Periods, Procedure: st.Procedure,
+		Routines: st.Routines, WrittenRollups: st.WrittenRollups, Deletes: st.Deletes, Periods: st.Periods, Procedure: st.Procedure,
 		Calls: st.Calls, AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources, Populate: st.Populate, Reindex: st.Reindex,
 		Plan: st.Plan, Params: st.Params, Tag: st.Tag, Writes: st.Writes, Copy: st.Copy, Notices: st.Notices, Access: st.Access,
 		DDL: st.Plan != nil && st.Writes, Temporary: st.Temporary, Locks: st.Locks, Validate: st.Validate,

@@ -16,23 +16,28 @@ import (
 
 const methodOldestBlocker = "table.oldest-blocker"
 
-// ChangeTableYielding is ChangeTableIn for a statement that must not hold writers up for long. It waits
-// just as long, but leaves the lock's queue again and again.
+// ChangeTableYielding is ChangeTableIn with the wait of LockTableYielding.
 func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID, m tablelock.Mode) error {
+	if err := t.LockTableYielding(ctx, storage, m); err != nil {
+		return err
+	}
+	return t.ChangeTableIn(ctx, storage, m)
+}
+
+// LockTableYielding is LockTable for a statement that must not hold writers up for long. It waits
+// just as long, but leaves the lock's queue again and again.
+func (t *Txn) LockTableYielding(ctx context.Context, storage schema.TableID, m tablelock.Mode) error {
 	if t.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, t.Timeout, replica.ErrLockTimeout)
 		defer cancel()
 	}
-	if err := t.db.lockPolitely(ctx, storage, math.MaxInt64, nil, func(wait lockWait) error {
+	return t.db.lockPolitely(ctx, storage, math.MaxInt64, nil, func(wait lockWait) error {
 		if err := t.usable(); err != nil {
 			return err
 		}
 		return t.lockTable(ctx, storage, m, t.level, wait)
-	}); err != nil {
-		return err
-	}
-	return t.ChangeTableIn(ctx, storage, m)
+	})
 }
 
 // LockForUpkeep is LockTable for work that can be tried again later. It looks for a quiet moment for the

@@ -617,5 +617,10 @@ func (t *Txn) end() {
 // HasWritten reports whether the transaction may have written a storage.
 func (t *Txn) HasWritten(storage schema.TableID) bool { return t.tables[storage] != nil }
 
+// HasLocked reports whether the transaction holds the lock of a storage in a mode, or in one that includes it.
+func (t *Txn) HasLocked(storage schema.TableID, m tablelock.Mode) bool {
+	return t.locks.Has(storage, m)
+}
+
 // HasWrites reports whether the transaction has written any row.
 func (t *Txn) HasWrites() bool { return t.buffered.Bytes() > 0 }

@@ -35,8 +35,9 @@ type statementState struct {
 	nextID int
 	// writtenRollups has the continuous aggregates whose rows the statement changes.
 	writtenRollups []schema.ObjectID
-	// periods is as in bound.Statement.
+	// periods and deletes are as in bound.Statement.
 	periods map[int]string
+	deletes map[schema.TableID]bound.Choice
 	// readsCTID says that the statement names the column ctid.
 	readsCTID bool
 	// setsPerRow says that a call of set_config reads columns. A correlated subquery must then run for each row.
@@ -141,6 +142,7 @@ func (b *Binder) Finish(s *bound.Statement) error {
 		return err
 	}
 	s.Params, s.NextID, s.Access, s.Locks, s.Periods = b.params, b.nextID, b.Access, b.locks, b.periods
+	s.Deletes = b.deletes
 	if b.readsCTID && s.Root != nil {
 		return logical.CheckCTIDs(s.Root)
 	}

@@ -68,6 +68,7 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.noteChoice(m.target.table, m.node)
 	for i := range s.Whens {
 		if err := m.action(i, &s.Whens[i], when); err != nil {
 			return nil, err

@@ -380,6 +380,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err := b.unusedCTEs(ctes); err != nil {
 		return nil, err
 	}
+	b.noteChoice(c.table, c.node)
 	d := &logical.Delete{Input: c.node, Old: slices.Concat(c.old, c.bucket), Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
 		return nil, err

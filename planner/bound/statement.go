@@ -42,6 +42,8 @@ type Statement struct {
 	// WrittenRollups lists the continuous aggregates whose rows it changes. Routines is then set too, because
 	// the session runs statements of its own between the rows.
 	WrittenRollups []schema.ObjectID
+	// Deletes says how it chooses the rows that it deletes from sources of continuous aggregates.
+	Deletes map[schema.TableID]Choice
 	// Periods names, by their positions from 0, the parameters whose text must pass policy.CheckUnit.
 	Periods map[int]string
 	// Procedure is set for a CALL of a user-defined procedure. Root computes its arguments.
@@ -138,3 +140,13 @@ type Source struct {
 
 // Index names an index of a table.
 type Index struct{ Table, ID schema.TableID }
+
+// Choice says what part the time has in choosing the rows that a statement deletes.
+type Choice uint8
+
+// ByTime means that the conditions or the order read the time. ByAge means that they limit it from above, and not from below.
+const (
+	ByOtherColumns Choice = iota
+	ByTime
+	ByAge
+)

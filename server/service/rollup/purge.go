@@ -3,64 +3,31 @@ package rollup
 import (
 	"context"
 	"errors"
-	"maps"
 	"math"
-	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
 // A purge deletes rows for their age, and must keep their buckets as retention does. A correction must change
-// the buckets. This file tells the two apart when the transaction commits, by the rows that are gone and left.
-
-// Deletions has what a transaction has deleted from each source. It may list rows that a savepoint has brought back.
-type Deletions map[schema.TableID]*Deletion
-
-// Deletion describes the deleted rows of one table.
-type Deletion struct {
-	// times has their first and last time in each slice, by the slice's start. All are in the µs by which slices count.
-	times map[int64]span
-	// IsByAge says that a statement has scanned all times up to some limit. ReadsClock says that one has read the present.
-	IsByAge, ReadsClock bool
-	// Plan is the last one that has been examined for those two facts.
-	Plan physical.Node
-}
-
-// Add records a deleted row whose time lies in [first, last].
-func (all Deletions) Add(t *schema.Table, first, last int64) *Deletion {
-	d, start := all[t.ID], t.SliceStart(first)
-	if d == nil {
-		d = &Deletion{times: map[int64]span{}}
-		all[t.ID] = d
-	}
-	if known, ok := d.times[start]; ok {
-		first, last = min(first, known.from), max(last, known.to)
-	}
-	d.times[start] = span{first, last}
-	return d
-}
+// the buckets. This file tells the two apart when the transaction commits: by how the rows were chosen, and by
+// which rows are gone and left.
 
 // KeepHistory freezes the buckets of the rows that the transaction has purged, and returns the continuous aggregates
 // that have such buckets. It freezes them in transactions of its own, which still see the rows. If the caller then
 // fails to commit, the buckets stay frozen with the right values.
 func (w Writer) KeepHistory(ctx context.Context, all Deletions) (kept []*schema.Object, _ error) {
-	for _, id := range slices.Sorted(maps.Keys(all)) {
+	for _, id := range all.tables() {
 		t, g := w.Catalog.TableByID(id), w.Service.gateOf(id)
 		if t == nil || g == nil || t.Storage() != g.source.Storage() {
 			continue // the transaction has dropped, truncated or rewritten it
 		}
-		p := &purge{Writer: w, Deletion: all[id], gate: g}
-		for start, x := range p.times {
-			if start != math.MinInt64 && start != math.MaxInt64 { // an infinite time has no age
-				p.deleted = append(p.deleted, timesOf(t, x.from, addSaturating(x.to, 1)))
-			}
-		}
-		p.deleted = p.deleted.union()
+		p := &purge{Writer: w, gate: g, deleted: all.of(t)}
 		frozen, err := p.keepHistory(ctx)
 		if kept = append(kept, frozen...); err != nil {
 			return kept, err
@@ -69,96 +36,137 @@ func (w Writer) KeepHistory(ctx context.Context, all Deletions) (kept []*schema.
 	return kept, nil
 }
 
-// purge examines one Deletion.
+// purge examines what a transaction has deleted from one source.
 type purge struct {
 	Writer
-	*Deletion
 	*gate
-	// deleted has the times of the Deletion, as values of the time column.
-	deleted spans
+	deleted deletedSlices
 	// now is the present, in the µs by which slices count.
 	now int64
 }
 
-func (p *purge) keepHistory(ctx context.Context) (kept []*schema.Object, _ error) {
+// counting is a continuous aggregate that has counted a deleted row in a bucket that is not frozen.
+type counting struct {
+	*rollup
+	limit *limit
+	// frozen has its frozen buckets, as values of the time column.
+	frozen spans
+	// drop has the times that it is going to freeze, or is nil.
+	drop *drop
+}
+
+func (p *purge) keepHistory(ctx context.Context) (kept []*schema.Object, err error) {
 	s := p.Service
 	if _, err := s.Gate(ctx, p.source); err != nil || p.known.Load() == nil {
 		return nil, err
 	}
-	now, err := s.presentByRows(ctx, p.source)
-	if p.now = now; err != nil {
+	if p.now, err = s.presentByRows(ctx, p.source); err != nil {
 		return nil, err
 	}
-	// live has the continuous aggregates that have counted a deleted row in a bucket that is not frozen.
-	type counted struct {
-		*rollup
-		limit  *limit
-		frozen spans
+	live, oldest, err := p.findCounting(ctx)
+	if err != nil {
+		return nil, err
 	}
-	var live []counted
-	var purged spans
-	list := p.known.Load().list
-	for i := range list {
-		l := &list[i]
-		r, err := lookUp(s.Catalog.View(), l.view.ID, s.Values.Zones)
-		if errors.Is(err, errDropped) || p.Catalog.ObjectByID(l.view.ID) == nil {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		frozen := l.frozen.aligned(func(x span) span { return timesOf(p.source, x.from, addSaturating(x.to, 1)) })
-		if len(p.deleted.minus(frozen)) == 0 {
-			continue
-		}
-		if live = append(live, counted{r, l, frozen}); len(r.levels) == 1 && purged == nil {
-			// What is a purge for narrow buckets is one for the wide ones beside them too.
-			if purged, err = p.purged(ctx, r, frozen); err != nil {
-				return nil, err
-			}
-		}
-	}
-	var drops []*drop
+	var freezing []counting
 	for _, r := range live {
-		var times spans
-		if until := r.limit.settledUntil(s.present(p.source)); until != math.MinInt64 {
-			times = p.deleted.intersect(spans{}.union(timesOf(p.source, math.MinInt64, until)))
-		}
-		if len(r.levels) == 1 { // the levels above read this one
-			times = times.union(purged...)
-		}
-		times = times.minus(r.frozen).intersect(spans{}.union(timesOf(p.source, r.limit.retainedFrom, math.MaxInt64)))
-		past := spans{}.union(r.buckets.inside(timesUntil(p.source, now)))
-		isUnfinished := p.IsByAge && len(r.levels) == 1 && len(times.minus(past)) > 0
-		if !isUnfinished {
-			times = times.intersect(past)
-		}
-		switch hasLost, err := p.hasLostRows(ctx, times.hull()); {
-		case err != nil:
+		if r.drop, err = p.dropFor(ctx, r, oldest); err != nil {
 			return nil, err
-		case hasLost && isUnfinished:
-			return nil, errErasesHistory(p.source, r.view, "Some of the rows lie in a bucket that has not ended, and so cannot be frozen.")
-		case hasLost:
-			kept, drops = append(kept, r.view), append(drops, &drop{table: p.source, times: times, past: timesUntil(p.source, now)})
+		} else if r.drop != nil {
+			freezing = append(freezing, r)
 		}
 	}
-	for i, o := range kept {
-		if err := s.freezeNow(ctx, o.ID, drops[i]); err != nil {
-			return kept[:i], err
+	if len(freezing) == 0 {
+		return nil, nil
+	}
+	// Most of the work is done while the source's writers still go on.
+	for _, r := range freezing {
+		if err := s.refreshFor(ctx, r.rollup, r.drop); err != nil && !errors.Is(err, errDropped) {
+			return nil, err
 		}
+	}
+	// A row that has passed the gate before its bucket freezes, but commits afterwards, would never be counted.
+	if err := p.Txn.LockTableYielding(ctx, p.source.Storage(), tablelock.Share); err != nil {
+		return nil, err
+	}
+	for _, r := range freezing {
+		if err := s.freezeNow(ctx, r.rollup, r.drop); err != nil {
+			return kept, err
+		}
+		kept = append(kept, r.view)
 	}
 	return kept, nil
 }
 
-// purged returns the deleted times that have gone for their age, or nil. That is so if the transaction has removed
-// the oldest rows and no others, and has left later ones. A few such rows may still be a correction, so they must
-// make up a whole bucket of r, follow frozen buckets, or have been chosen by the clock.
-func (p *purge) purged(ctx context.Context, r *rollup, frozen spans) (spans, error) {
-	if p.IsByAge {
-		return p.deleted, nil
+// findCounting returns the continuous aggregates that the deletions concern, and the result of oldestTimes.
+func (p *purge) findCounting(ctx context.Context) (live []counting, oldest spans, _ error) {
+	list := p.known.Load().list
+	for i := range list {
+		l := &list[i]
+		r, err := lookUp(p.Service.Catalog.View(), l.view.ID, p.Service.Values.Zones)
+		if errors.Is(err, errDropped) || p.Catalog.ObjectByID(l.view.ID) == nil {
+			continue
+		} else if err != nil {
+			return nil, nil, err
+		}
+		frozen := l.frozen.aligned(func(x span) span { return timesOf(p.source, x.from, addSaturating(x.to, 1)) })
+		if len(p.deleted.times(bound.ByOtherColumns).minus(frozen)) == 0 {
+			continue
+		}
+		if live = append(live, counting{rollup: r, limit: l, frozen: frozen}); len(r.levels) == 1 && oldest == nil {
+			// What is a purge for narrow buckets is one for the wide ones beside them too.
+			if oldest, err = p.oldestTimes(ctx, r, frozen); err != nil {
+				return nil, nil, err
+			}
+		}
 	}
-	deleted := p.deleted.minus(frozen).hull()
-	if r.buckets.last(deleted.from) > timesUntil(p.source, p.now).to {
-		return nil, nil // the usual case of recent rows needs no query
+	return live, oldest, nil
+}
+
+// dropFor returns what r has to freeze, or nil. It fails if freezing would not keep the history of r right.
+func (p *purge) dropFor(ctx context.Context, r counting, oldest spans) (*drop, error) {
+	var times, aged spans
+	if until := r.limit.settledUntil(p.Service.present(p.source)); until != math.MinInt64 {
+		times = p.deleted.times(bound.ByOtherColumns).intersect(spans{}.union(timesOf(p.source, math.MinInt64, until)))
+	}
+	if len(r.levels) == 1 { // the levels above read this one
+		// With a refresh policy, the user has said from when on the buckets follow the table.
+		if r.rows.Policy(schema.JobRefreshPolicy) == nil {
+			aged = p.deleted.times(bound.ByAge)
+		}
+		times = times.union(oldest...).union(aged...)
+	}
+	times = times.minus(r.frozen).intersect(spans{}.union(timesOf(p.source, r.limit.retainedFrom, math.MaxInt64)))
+	past := spans{}.union(r.buckets.inside(timesUntil(p.source, p.now)))
+	isUnfinished := len(times.intersect(aged).minus(past)) > 0
+	if !isUnfinished {
+		times = times.intersect(past)
+	}
+	// A transaction that puts as many rows back has replaced them.
+	if hasLost, err := p.hasLostRows(ctx, times.hull()); !hasLost || err != nil {
+		return nil, err
+	}
+	hasAdded, err := p.hasAddedRows(ctx, r.buckets.covering(times.hull()))
+	switch {
+	case err != nil:
+		return nil, err
+	case isUnfinished:
+		return nil, errErasesHistory(p.source, r.view, "Some of the rows lie in a bucket that has not ended, and so cannot be frozen.")
+	case hasAdded:
+		return nil, errErasesHistory(p.source, r.view, "The transaction has also added rows to their buckets, which would not count those once frozen.")
+	case p.Txn.HasLocked(r.rows.Storage(), tablelock.RowExclusive): // the freezing would wait for it for ever
+		return nil, errErasesHistory(p.source, r.view, "Their buckets cannot be frozen, because the transaction has changed the continuous aggregate. Delete the rows first, or apart.")
+	}
+	return &drop{table: p.source, times: times, past: timesUntil(p.source, p.now)}, nil
+}
+
+// oldestTimes returns the deleted times if the transaction has removed the table's oldest rows by their time, and no
+// later ones by theirs, and has left some. A few such rows may still be a correction, so they must make up a whole
+// bucket of r, follow frozen buckets, or have been chosen by the clock.
+func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans) (spans, error) {
+	chosen := p.deleted.times(bound.ByTime).minus(frozen)
+	deleted := chosen.hull()
+	if len(chosen) == 0 || r.buckets.last(deleted.from) > timesUntil(p.source, p.now).to {
+		return nil, nil // the usual cases need no query
 	}
 	// The rows that frozen buckets still have are history already.
 	history := frozen.intersect(spans{{math.MinInt64, deleted.from}})
@@ -172,13 +180,24 @@ func (p *purge) purged(ctx context.Context, r *rollup, frozen spans) (spans, err
 	}
 	// The rows of one moment are rather a mistake, such as those of an unset clock.
 	isWholeBucket := after.I > r.buckets.last(before.I) && deleted.from < deleted.to
-	if !isWholeBucket && len(history) == 0 && !p.ReadsClock {
+	if !isWholeBucket && len(history) == 0 && !p.deleted.readsClock() {
 		return nil, nil
 	}
 	if hasLostLater, err := p.hasLostRows(ctx, span{after.I, deleted.to}); hasLostLater || err != nil {
 		return nil, err
 	}
-	return p.deleted.intersect(spans{{math.MinInt64, after.I - 1}}), nil
+	if isReloaded, err := p.hasAddedRows(ctx, deleted); isReloaded || err != nil {
+		return nil, err
+	}
+	return chosen.intersect(spans{{math.MinInt64, after.I - 1}}), nil
+}
+
+// hasAddedRows reports whether the transaction has put rows into the table at some times, or close to them.
+func (p *purge) hasAddedRows(ctx context.Context, times span) (bool, error) {
+	// The transaction's inserts may have run on other nodes, so they are only known from the number of rows.
+	times, deleted := p.deleted.rowsAround(times)
+	before, after, err := p.compare(ctx, "count(*)", times)
+	return after.I > before.I-deleted, err
 }
 
 // hasLostRows reports whether the transaction leaves fewer rows at some times than the table has without it.
@@ -220,14 +239,8 @@ func (s *Service) aggregate(ctx context.Context, tx *txn.Txn, t *schema.Table, c
 }
 
 // freezeNow freezes the buckets of a drop that changes no shard.
-func (s *Service) freezeNow(ctx context.Context, id schema.ObjectID, d *drop) error {
-	r, err := lookUp(s.Catalog.View(), id, s.Values.Zones)
-	if err == nil {
-		err = s.refreshFor(ctx, r, d)
-	}
-	if err == nil {
-		err = s.update(ctx, id, s.Workers, func(c *change) error { return c.freeze(ctx, d, false) })
-	}
+func (s *Service) freezeNow(ctx context.Context, r *rollup, d *drop) error {
+	err := s.update(ctx, r.view.ID, s.Workers, func(c *change) error { return c.freeze(ctx, d, false) })
 	// Storing any descriptor again makes the gates of all nodes read the frozen buckets.
 	for attempt := 0; err == nil || errors.Is(err, catalog.ErrChanged) && attempt < maxAttempts; attempt++ {
 		state := s.Catalog.Table(r.state.ID)

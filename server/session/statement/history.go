@@ -40,40 +40,22 @@ func (r *Runner) noteDelete(t *schema.Table, first, last int64) error {
 	if err := r.Worker.NeedOrigin(); err != nil { // the record does not travel
 		return err
 	}
-	if r.Tx.deletions == nil {
-		r.Tx.deletions = rollup.Deletions{}
+	var how rollup.Deleting
+	if p := r.Tx.frame.opened; p != nil {
+		how.Choice = p.Deletes[t.ID]
+		if r.Tx.examined != p { // once for each statement, and not for each row
+			r.Tx.examined, r.Tx.readsClock = p, readsClock(p.Plan)
+		}
+		how.ReadsClock = r.Tx.readsClock
 	}
-	d := r.Tx.deletions.Add(t, first, last)
-	if p := r.Tx.frame.opened; p != nil && d.Plan != p.Plan {
-		var limits timeLimits
-		limits.add(p.Plan, t)
-		d.Plan, d.ReadsClock, d.IsByAge = p.Plan, d.ReadsClock || readsClock(p.Plan), d.IsByAge || limits.above && !limits.below
-	}
+	r.Tx.deletions.Add(t, first, last, how)
 	return nil
 }
 
-// timeLimits says from which sides the scans of a plan limit the time column of a table.
-type timeLimits struct{ above, below bool }
-
-func (l *timeLimits) add(plan physical.Node, t *schema.Table) {
-	if s, ok := plan.(*physical.Scan); ok && s.Table.ID == t.ID {
-		for _, bound := range s.Bounds {
-			isUpper := bound.Op == physical.KeyLess || bound.Op == physical.KeyAtMost
-			l.above, l.below = l.above || isUpper, l.below || !isUpper
-		}
-	}
-	inputs := plan.Inputs()
-	if _, isApply := plan.(*physical.Apply); isApply {
-		inputs = inputs[:1] // the limits of the other side differ from row to row
-	}
-	for _, in := range inputs {
-		l.add(in, t)
-	}
-}
-
-// keepHistory precedes the commit. It freezes the buckets whose rows the transaction has purged.
+// keepHistory freezes the buckets whose rows the transaction has purged. It precedes the commit, and any statement
+// that writes a continuous aggregate, because the locks of that statement would keep the freezing out.
 func (r *Runner) keepHistory(ctx context.Context) error {
-	if len(r.Tx.deletions) == 0 {
+	if r.Tx.deletions.IsEmpty() {
 		return nil
 	}
 	if err := r.host.FinishScans(ctx); err != nil {
@@ -85,6 +67,9 @@ func (r *Runner) keepHistory(ctx context.Context) error {
 			WithHint("To erase them, call refresh_continuous_aggregate with thaw => true, or run SET fasti.erase_history = on before deleting.")
 		notice.Severity = "NOTICE"
 		r.Notice(notice)
+	}
+	if err == nil {
+		r.Tx.deletions = rollup.Deletions{}
 	}
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/operator/trigger"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/server/service/rollup"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -34,10 +35,11 @@ type restartPoint struct {
 	// result is what the client would fetch the statement's rows from, or nil.
 	result interface{ Close() }
 	// replies is the position in the replies to the client, and notices the number of unsent notices.
-	replies  int64
-	notices  int
-	events   trigger.Mark
-	consumed int // from Slots.Mark
+	replies   int64
+	notices   int
+	events    trigger.Mark
+	consumed  int // from Slots.Mark
+	deletions rollup.Deletions
 }
 
 // Slots remembers what a statement has consumed from replication slots, so that a restart reads it again.
@@ -61,6 +63,7 @@ var undoSteps = []struct {
 	{ClientLevel, (*Runner).undoNotifications},
 	{ClientLevel, (*Runner).undoSettings},
 	{ClientLevel | FunctionLevel | serverLevel, func(r *Runner, _ restartPoint) error { return r.Tx.txn.Restart() }},
+	{ClientLevel | FunctionLevel | serverLevel, func(r *Runner, p restartPoint) error { r.Tx.deletions = p.deletions; return nil }},
 	{ClientLevel | FunctionLevel, func(r *Runner, _ restartPoint) error { return r.Advisory.Undo() }},
 	// At the other levels, Run discards all events. These are among those of the statement that caused them.
 	{serverLevel, (*Runner).undoEvents},
@@ -120,7 +123,7 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 
 // beginAttempts precedes the first attempt of a statement in its transaction.
 func (r *Runner) beginAttempts(at Level, result interface{ Close() }) restartPoint {
-	point, f := restartPoint{result: result, consumed: r.Slots.Mark()}, &r.Tx.frame
+	point, f := restartPoint{result: result, consumed: r.Slots.Mark(), deletions: r.Tx.deletions.Save()}, &r.Tx.frame
 	switch at {
 	case ClientLevel:
 		r.Tx.ran++

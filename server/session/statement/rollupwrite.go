@@ -34,6 +34,9 @@ func (r *Runner) lockRollups(ctx context.Context, p *Plan) error {
 	if err := r.Tx.OpenDrafts(ctx); err != nil {
 		return err
 	}
+	if err := r.keepHistory(ctx); err != nil {
+		return err
+	}
 	w := r.rollupWriter()
 	for _, id := range p.WrittenRollups {
 		// If one has been dropped or changed meanwhile, the snapshot shows that the plan is outdated.

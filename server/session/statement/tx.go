@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/service/backup"
 	"github.com/dejaq/fasti/server/service/kept"
@@ -109,6 +110,9 @@ type txState struct {
 	claims rollup.Claims
 	// deletions describes the rows that it has deleted from the sources of continuous aggregates.
 	deletions rollup.Deletions
+	// examined is the last plan that has deleted such a row, and readsClock says that it reads the present.
+	examined   *planner.Prepared
+	readsClock bool
 	// endings are the storages that the commit may keep.
 	endings kept.Endings
 	backup  BackupState
@@ -123,16 +127,17 @@ type BackupState struct {
 }
 
 type savepoint struct {
-	name    string
-	mark    txn.Mark
-	catalog catalog.Point
-	saved   settings.Snapshot
-	keys    foreignkey.Deferred
-	events  trigger.Deferred
-	notify  notify.Mark
-	drops   []pendingDrop
-	endings kept.Endings
-	samples *statistics.Pending
+	name      string
+	mark      txn.Mark
+	catalog   catalog.Point
+	saved     settings.Snapshot
+	keys      foreignkey.Deferred
+	events    trigger.Deferred
+	notify    notify.Mark
+	drops     []pendingDrop
+	endings   kept.Endings
+	samples   *statistics.Pending
+	deletions rollup.Deletions
 	// statement is the number of the one that made it, in its transaction.
 	statement int
 	// cursors is how many cursors the session had declared.
@@ -457,7 +462,7 @@ func (tx *Transaction) newSavepoint() savepoint {
 	p := savepoint{
 		saved: r.Vars.Save(), keys: tx.foreign.Save(), events: tx.triggers.Save(), notify: r.Notifications.Mark(), statement: tx.statements,
 		readOnly: tx.readOnly, drops: slices.Clone(tx.drops), cursors: r.host.DeclaredCursors(), definitions: r.memory.definitions,
-		samples: tx.samples, endings: tx.endings,
+		samples: tx.samples, endings: tx.endings, deletions: tx.deletions.Save(),
 	}
 	if tx.catalog != nil {
 		p.catalog = tx.catalog.Point
@@ -481,7 +486,7 @@ func (tx *Transaction) undoSince(p *savepoint) (catalogChanged bool) {
 	r.Vars.Restore(p.saved)
 	tx.foreign.Restore(p.keys)
 	tx.triggers.Restore(p.events)
-	tx.drops, tx.samples, tx.endings = slices.Clone(p.drops), p.samples, p.endings
+	tx.drops, tx.samples, tx.endings, tx.deletions = slices.Clone(p.drops), p.samples, p.endings, p.deletions
 	r.Notifications.RollbackTo(p.notify)
 	return catalogChanged
 }

@@ -1,0 +1,71 @@
+package rollup
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
+)
+
+// readings has a row for each of two devices and each hour of ten days. The device 9 has only the day before them.
+const readings = `SET TIME ZONE 'UTC'
+	DROP TABLE IF EXISTS r, keep CASCADE
+	CREATE TABLE r (ts timestamptz NOT NULL, dev int, v int) WITH (tsdb.hypertable)
+	INSERT INTO r SELECT ts, dev, 1 FROM generate_series(timestamptz '2024-01-01', '2024-01-10 23:00', '1 hour') ts, generate_series(1, 2) dev
+	INSERT INTO r SELECT generate_series(timestamptz '2023-12-31', '2023-12-31 23:00', '1 hour'), 9, 1
+	CREATE MATERIALIZED VIEW c WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts) AS day, dev, sum(v) FROM r GROUP BY 1, 2
+	`
+
+const sums = "\nSELECT (SELECT coalesce(sum(v), 0) FROM r), (SELECT sum(sum) FROM c) -- "
+
+// A purge keeps its buckets, a correction changes them, and a transaction may have both.
+func TestPurgeOrCorrection(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	for _, lines := range []string{
+		// Corrections, although they take the oldest rows.
+		"DELETE FROM r WHERE dev = 9 RETURNING *" + sums + "480 480",
+		"BEGIN; DELETE FROM r; INSERT INTO r VALUES ('2024-01-05', 1, 1); COMMIT" + sums + "1 1",
+		"BEGIN; DELETE FROM r WHERE ts BETWEEN '2000-01-01' AND '2024-01-02 23:00'; INSERT INTO r VALUES ('2024-01-02', 1, 1); COMMIT" + sums + "385 385",
+		"SELECT add_continuous_aggregate_policy('c', NULL, interval '1 hour', interval '1 hour')\nDELETE FROM r WHERE dev = 1 AND ts < now()" + sums + "264 264",
+		// Purges, although they leave older rows or none.
+		"CREATE TABLE keep AS SELECT 1 AS dev, interval '30 days' AS span\nDELETE FROM r USING keep WHERE r.dev = keep.dev AND ts < now() - span" + sums + "264 504",
+		"DELETE FROM r WHERE age(ts) > '30 days'" + sums + "0 504",
+		"DELETE FROM r WHERE dev = 1 AND ts < '2024-01-03' OR dev = 2 AND NOT ts >= '2024-01-02'" + sums + "432 504",
+		// Both at once, and a purge that is taken back.
+		"BEGIN; DELETE FROM r WHERE ts < '2024-01-01'; DELETE FROM r WHERE ts = '2024-01-09' AND dev = 1; COMMIT" + sums + "479 503",
+		"BEGIN; SAVEPOINT s; DELETE FROM r WHERE ts < '2024-01-05'; ROLLBACK TO s; DELETE FROM r WHERE ts = '2024-01-03' AND dev = 1; COMMIT" + sums + "503 503",
+		"BEGIN; DELETE FROM r WHERE ts < '2024-01-03'; INSERT INTO r VALUES ('2024-01-03', 1, 1); COMMIT" + sums + "385 505",
+		// Frozen buckets would not count the new row.
+		"BEGIN; DELETE FROM r WHERE ts < '2024-01-03'; INSERT INTO r VALUES ('2024-01-02', 1, 1); COMMIT -- 23001" + sums + "504 504",
+		// A cleanup of both relations.
+		"BEGIN; DELETE FROM r WHERE ts < '2024-01-03'; DELETE FROM c WHERE day < '2024-01-02'; COMMIT" + sums + "384 432",
+		"DO $$ BEGIN DELETE FROM r WHERE ts < '2024-01-03'; DELETE FROM c WHERE day < '2024-01-02'; END $$" + sums + "384 432",
+		"BEGIN; DELETE FROM c WHERE day < '2000-01-01'; DELETE FROM r WHERE ts < '2024-01-03'; COMMIT -- 23001" + sums + "504 504",
+	} {
+		script(t, conn, readings+lines)
+	}
+}
+
+// A purge waits for a late row that has passed the gate, so that the frozen bucket counts it.
+func TestPurgeAwaitsWriters(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	purger, writer := suite.Connect(t), suite.Connect(t)
+	script(t, writer, readings+"BEGIN\nINSERT INTO r VALUES ('2024-01-02', 1, 1000)")
+	script(t, purger, "BEGIN\nDELETE FROM r WHERE ts < '2024-01-03 00:00+00'")
+	done := make(chan error, 1)
+	go func() {
+		_, err := purger.Exec(t.Context(), "COMMIT")
+		done <- err
+	}()
+	time.Sleep(500 * time.Millisecond) // a commit that did not wait would usually have ended by then
+	script(t, writer, "COMMIT")
+	require.NoError(t, <-done)
+	script(t, writer, sums[1:]+"1384 1504")
+}

@@ -1,0 +1,134 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// noteChoice records how the time takes part in choosing the rows that a statement deletes from a table with continuous
+// aggregates. The rows alone cannot tell that: a device that is removed may happen to have the table's oldest rows.
+func (b *Binder) noteChoice(t *schema.Table, input logical.Node) {
+	if !t.Sliced() || b.Options.View == nil || len(b.Options.View.RollupsOn(schema.ObjectID(t.ID))) == 0 {
+		return
+	}
+	// A subquery or a WITH query may choose a batch of the rows.
+	nodes := []logical.Node{input}
+	for _, c := range b.ctes {
+		nodes = append(nodes, c.with.Query)
+	}
+	var times []int
+	var all expr.And
+	for i := 0; i < len(nodes); i++ {
+		nodes = append(nodes, nodes[i].Inputs()...)
+		if s, ok := nodes[i].(*logical.Scan); ok && s.Table.ID == t.ID {
+			times = append(times, s.ColumnID(t.Time))
+		}
+		logical.Exprs(nodes[i], func(e expr.Expr) {
+			if _, isProject := nodes[i].(*logical.Project); !isProject || !isColumn(e) { // passing the time on is no use of it
+				all.Args = append(all.Args, e)
+			}
+		})
+	}
+	choice := bound.ByOtherColumns
+	if limitsOf(all, times) == fromAbove {
+		choice = bound.ByAge
+	} else if slices.ContainsFunc(expr.Columns(all), func(id int) bool { return slices.Contains(times, id) }) {
+		choice = bound.ByTime
+	}
+	if b.deletes == nil {
+		b.deletes = map[schema.TableID]bound.Choice{}
+	}
+	b.deletes[t.ID] = max(b.deletes[t.ID], choice)
+}
+
+func isColumn(e expr.Expr) bool {
+	_, is := e.(expr.Column)
+	return is
+}
+
+// timeLimits says from which sides a condition limits a time.
+type timeLimits uint8
+
+const (
+	fromAbove timeLimits = 1 << iota
+	fromBelow
+)
+
+// limitsOf returns the limits that all rows which pass a condition have in the columns times.
+func limitsOf(cond expr.Expr, times []int) (limits timeLimits) {
+	switch cond := cond.(type) {
+	case expr.And:
+		for _, e := range cond.Args {
+			limits |= limitsOf(e, times)
+		}
+		return limits
+	case expr.Or:
+		limits = fromAbove | fromBelow
+		for _, e := range cond.Args {
+			limits &= limitsOf(e, times)
+		}
+		return limits
+	case expr.Not:
+		if _, isComparison := cond.X.(expr.Call); isComparison && limitsOf(cond.X, times) != 0 {
+			return (fromAbove | fromBelow) &^ limitsOf(cond.X, times)
+		}
+	case expr.IsNull:
+		if !cond.Not && trend(cond.X, times) != 0 {
+			return fromAbove | fromBelow
+		}
+	}
+	name, args := nameAndArgs(cond)
+	if len(args) != 2 || (trend(args[0], times) == 0) == (trend(args[1], times) == 0) {
+		return 0
+	}
+	switch isLess, rises := name == "<" || name == "<=", trend(args[0], times) > trend(args[1], times); {
+	case name == "=":
+		return fromAbove | fromBelow
+	case !isLess && name != ">" && name != ">=":
+		return 0
+	case isLess == rises:
+		return fromAbove
+	}
+	return fromBelow
+}
+
+// trend guesses whether e rises (1) or falls (-1) with one of the columns times. It is 0 if e reads none of them.
+func trend(e expr.Expr, times []int) int {
+	if c, ok := e.(expr.Column); ok && slices.Contains(times, c.Index) {
+		return 1
+	}
+	name, args := nameAndArgs(e)
+	if name == "%" || (name == "extract" || name == "date_part") && !keepsOrder(args[0]) {
+		return 0
+	}
+	for i, arg := range args {
+		if sign := trend(arg, times); sign != 0 && i == len(args)-1 && (name == "-" || name == "age") {
+			return -sign
+		} else if sign != 0 {
+			return sign
+		}
+	}
+	return 0
+}
+
+// keepsOrder reports whether the field that extract takes never falls while the time goes on.
+func keepsOrder(field expr.Expr) bool {
+	c, ok := field.(expr.Const)
+	return ok && (strings.EqualFold(c.Value.S, "epoch") || strings.EqualFold(c.Value.S, "year"))
+}
+
+// nameAndArgs returns the name and the arguments of a call of a built-in function or operator, and nothing for any other e.
+func nameAndArgs(e expr.Expr) (name string, args []expr.Expr) {
+	if call, ok := e.(expr.Call); ok {
+		if sig := function.ByID(call.Func); sig != nil {
+			return sig.Name, call.Args
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,119 @@
+package rollup
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
+)
+
+// Deletions records what a transaction has deleted from the sources of continuous aggregates. The zero value is empty.
+type Deletions struct {
+	slices map[sliceKey]deletedSlice
+	// isSaved says that a result of Save shares the map, which Add must then copy.
+	isSaved bool
+}
+
+// Deleting describes the statement that deletes a row.
+type Deleting struct {
+	Choice     bound.Choice
+	ReadsClock bool
+}
+
+type sliceKey struct {
+	table schema.TableID
+	start int64
+}
+
+// deletedSlice sums up the deleted rows of one slice.
+type deletedSlice struct {
+	rows int64
+	// times has, for each bound.Choice, the first and last time of the rows that it or a later one has chosen.
+	times [bound.ByAge + 1]span
+	// readsClock says that a statement has chosen some by their time, and has read the present.
+	readsClock bool
+}
+
+// IsEmpty reports whether no row has been deleted.
+func (d *Deletions) IsEmpty() bool { return len(d.slices) == 0 }
+
+// Save returns the present record, which later calls of Add leave alone.
+func (d *Deletions) Save() Deletions {
+	d.isSaved = true
+	return *d
+}
+
+// Add records a deleted row whose time lies in [first, last]. Those are in the µs by which slices count.
+func (d *Deletions) Add(t *schema.Table, first, last int64, how Deleting) {
+	if d.slices == nil {
+		*d = Deletions{slices: map[sliceKey]deletedSlice{}}
+	} else if d.isSaved {
+		*d = Deletions{slices: maps.Clone(d.slices)}
+	}
+	key := sliceKey{t.ID, t.SliceStart(first)}
+	s, isKnown := d.slices[key]
+	for i := range s.times {
+		if !isKnown {
+			s.times[i] = span{math.MaxInt64, math.MinInt64}
+		}
+		if i <= int(how.Choice) {
+			s.times[i] = span{min(s.times[i].from, first), max(s.times[i].to, last)}
+		}
+	}
+	s.rows++
+	s.readsClock = s.readsClock || how.ReadsClock && how.Choice >= bound.ByTime
+	d.slices[key] = s
+}
+
+func (d *Deletions) tables() (ids []schema.TableID) {
+	for key := range d.slices {
+		ids = append(ids, key.table)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// deletedSlices has the slices of one table. Their times are values of its time column.
+type deletedSlices []deletedSlice
+
+func (d *Deletions) of(t *schema.Table) (list deletedSlices) {
+	for key, s := range d.slices {
+		if key.table != t.ID || key.start == math.MinInt64 || key.start == math.MaxInt64 { // an infinite time has no age
+			continue
+		}
+		for i, x := range s.times {
+			if !x.empty() {
+				s.times[i] = timesOf(t, x.from, addSaturating(x.to, 1))
+			}
+		}
+		list = append(list, s)
+	}
+	return list
+}
+
+// times returns the times of the rows that a choice or a later one has taken.
+func (list deletedSlices) times(least bound.Choice) (all spans) {
+	for i := range list {
+		if x := list[i].times[least]; !x.empty() {
+			all = append(all, x)
+		}
+	}
+	return all.union()
+}
+
+func (list deletedSlices) readsClock() bool {
+	return slices.ContainsFunc(list, func(s deletedSlice) bool { return s.readsClock })
+}
+
+// rowsAround widens some times until the number of the rows that were deleted at them is known, and returns both.
+func (list deletedSlices) rowsAround(times span) (wider span, rows int64) {
+	wider = times
+	for i := range list {
+		if x := list[i].times[bound.ByOtherColumns]; !x.intersect(times).empty() {
+			wider, rows = span{min(wider.from, x.from), max(wider.to, x.to)}, rows+list[i].rows
+		}
+	}
+	return wider, rows
+}
