@@ -1,9 +1,9 @@
 package histories
 
 import (
-	"math"
 	"flag"
 	"fmt"
+	"math"
 	"regexp"
 	"strings"
 	"testing"

@@ -1,14 +1,14 @@
 package query
 
 import (
-	"strings"
-	"os"
 	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
 	"net/url"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
