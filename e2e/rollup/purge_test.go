@@ -32,10 +32,11 @@ func TestPurgeOrCorrection(t *testing.T) {
 		"BEGIN; DELETE FROM r; INSERT INTO r VALUES ('2024-01-05', 1, 1); COMMIT" + sums + "1 1",
 		"BEGIN; DELETE FROM r WHERE ts BETWEEN '2000-01-01' AND '2024-01-02 23:00'; INSERT INTO r VALUES ('2024-01-02', 1, 1); COMMIT" + sums + "385 385",
 		"SELECT add_continuous_aggregate_policy('c', NULL, interval '1 hour', interval '1 hour')\nDELETE FROM r WHERE dev = 1 AND ts < now()" + sums + "264 264",
-		// Purges, although they leave older rows or none.
+		// Purges, although they leave older rows or none, or do not name the time.
 		"CREATE TABLE keep AS SELECT 1 AS dev, interval '30 days' AS span\nDELETE FROM r USING keep WHERE r.dev = keep.dev AND ts < now() - span" + sums + "264 504",
 		"DELETE FROM r WHERE age(ts) > '30 days'" + sums + "0 504",
 		"DELETE FROM r WHERE dev = 1 AND ts < '2024-01-03' OR dev = 2 AND NOT ts >= '2024-01-02'" + sums + "432 504",
+		"ALTER TABLE r ADD id int\nUPDATE r SET id = extract(epoch FROM ts)\nDELETE FROM r WHERE id < extract(epoch FROM timestamptz '2024-01-02')" + sums + "432 504",
 		// Both at once, and a purge that is taken back.
 		"BEGIN; DELETE FROM r WHERE ts < '2024-01-01'; DELETE FROM r WHERE ts = '2024-01-09' AND dev = 1; COMMIT" + sums + "479 503",
 		"BEGIN; SAVEPOINT s; DELETE FROM r WHERE ts < '2024-01-05'; ROLLBACK TO s; DELETE FROM r WHERE ts = '2024-01-03' AND dev = 1; COMMIT" + sums + "503 503",

@@ -290,10 +290,28 @@ func (h *history) purge() {
 		return
 	}
 	limit := h.literal(cut)
-	h.deleteInAnyWords(all[:n], "DELETE FROM readings WHERE ts <= "+limit, "DELETE FROM readings WHERE NOT ts > "+limit,
-		"DELETE FROM receipts WHERE ts <= "+limit, "MERGE INTO readings USING (SELECT "+limit+" AS cut) c ON ts <= cut WHEN MATCHED THEN DELETE")
+	byTime := []string{
+		"DELETE FROM readings WHERE ts <= " + limit, "DELETE FROM readings WHERE NOT ts > " + limit,
+		"MERGE INTO readings USING (SELECT " + limit + " AS cut) c ON ts <= cut WHEN MATCHED THEN DELETE",
+	}
+	// Only the time makes a purge of rows that may be all those of one device, or of one value.
+	if all[n-2].at.Before(h.settled) || endsValue(all[n-2], all[n-1], all[n:]) {
+		h.exec("%s", oneOf(h.world, byTime...))
+		maps.DeleteFunc(h.stored, func(_ int, r reading) bool { return !r.at.After(cut) })
+	} else {
+		h.deleteInAnyWords(all[:n], append(byTime, "DELETE FROM receipts WHERE ts <= "+limit)...)
+	}
 	h.settle(cut.Add(slackUnits * h.unit))
 	h.deleted(nil)
+}
+
+// endsValue reports whether two rows share a value that none of some others has.
+func endsValue(a, b reading, others []reading) bool {
+	return slices.ContainsFunc([]func(reading) any{
+		func(r reading) any { return r.device }, func(r reading) any { return r.value }, func(r reading) any { return r.payload },
+	}, func(column func(reading) any) bool {
+		return column(a) == column(b) && !slices.ContainsFunc(others, func(r reading) bool { return column(r) == column(a) })
+	})
 }
 
 // deleteAll empties the table, as a test suite does between its tests.

@@ -3,7 +3,9 @@ package rollup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
+	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
@@ -114,7 +116,10 @@ func (p *purge) findCounting(ctx context.Context) (live []counting, oldest spans
 		}
 		if live = append(live, counting{rollup: r, limit: l, frozen: frozen}); len(r.levels) == 1 && oldest == nil {
 			// What is a purge for narrow buckets is one for the wide ones beside them too.
-			if oldest, err = p.oldestTimes(ctx, r, frozen); err != nil {
+			if oldest, err = p.oldestTimes(ctx, r, frozen, bound.ByTime); oldest == nil && err == nil {
+				oldest, err = p.oldestTimes(ctx, r, frozen, bound.ByOtherColumns)
+			}
+			if err != nil {
 				return nil, nil, err
 			}
 		}
@@ -159,11 +164,11 @@ func (p *purge) dropFor(ctx context.Context, r counting, oldest spans) (*drop, e
 	return &drop{table: p.source, times: times, past: timesUntil(p.source, p.now)}, nil
 }
 
-// oldestTimes returns the deleted times if the transaction has removed the table's oldest rows by their time, and no
-// later ones by theirs, and has left some. A few such rows may still be a correction, so they must make up a whole
-// bucket of r, follow frozen buckets, or have been chosen by the clock.
-func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans) (spans, error) {
-	chosen := p.deleted.times(bound.ByTime).minus(frozen)
+// oldestTimes returns the times of the rows that a choice has taken, if those were the table's oldest rows and later
+// ones are left. A few such rows may still be a correction, so they must make up a whole bucket of r, follow frozen
+// buckets, or have been chosen by the clock.
+func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans, choice bound.Choice) (spans, error) {
+	chosen := p.deleted.times(choice).minus(frozen)
 	deleted := chosen.hull()
 	if len(chosen) == 0 || r.buckets.last(deleted.from) > timesUntil(p.source, p.now).to {
 		return nil, nil // the usual cases need no query
@@ -189,7 +194,43 @@ func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans) (spans
 	if isReloaded, err := p.hasAddedRows(ctx, deleted); isReloaded || err != nil {
 		return nil, err
 	}
+	if choice == bound.ByOtherColumns {
+		if isOneThing, err := p.endsValue(ctx, span{before.I, after.I - 1}); isOneThing || err != nil {
+			return nil, err
+		}
+	}
 	return chosen.intersect(spans{{math.MinInt64, after.I - 1}}), nil
+}
+
+// endsValue reports whether the rows at some times, which are all deleted, share a value that no remaining row has in
+// that column. Then they were the rows of one thing, such as a device, and only happened to be the oldest.
+func (p *purge) endsValue(ctx context.Context, times span) (bool, error) {
+	s := p.Service
+	for i := range p.source.Columns {
+		if i == p.source.Time {
+			continue
+		}
+		text := lex.QuoteIdent(p.source.Columns[i].Name) + "::text"
+		var shared vector.Datum
+		if err := s.atPresent(ctx, func(present *txn.Txn) (err error) {
+			call := fmt.Sprintf("CASE WHEN count(%[1]s) = count(*) AND min(%[1]s) = max(%[1]s) THEN min(%[1]s) END", text)
+			shared, err = s.aggregate(ctx, present, p.source, call, times)
+			return err
+		}); err != nil {
+			return false, err
+		} else if shared.Null {
+			continue
+		}
+		c, isLeft := &change{snapshot: snapshot{s, p.Txn, s.Catalog.View().In(p.source.Database), 1}}, false
+		plan, err := c.plan("SELECT 1 FROM %s WHERE %s = $1::text LIMIT 1", nameOf(p.source), text)
+		if err == nil {
+			err = c.query(ctx, plan, eachRow(func([]vector.Datum) error { isLeft = true; return nil }), shared)
+		}
+		if !isLeft || err != nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // hasAddedRows reports whether the transaction has put rows into the table at some times, or close to them.
@@ -234,7 +275,11 @@ func (s *Service) aggregate(ctx context.Context, tx *txn.Txn, t *schema.Table, c
 	if err != nil {
 		return result, err
 	}
-	err = c.query(ctx, plan, eachRow(func(row []vector.Datum) error { result = row[0]; return nil }), vector.IntDatum(times.from), vector.IntDatum(times.to))
+	err = c.query(ctx, plan, eachRow(func(row []vector.Datum) error {
+		result = row[0]
+		result.S = strings.Clone(result.S) // the batch's memory ends with the query
+		return nil
+	}), vector.IntDatum(times.from), vector.IntDatum(times.to))
 	return result, err
 }
 
