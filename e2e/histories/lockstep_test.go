@@ -176,17 +176,15 @@ func (l *lockStep) confirm(p program) *divergence {
 // shrink drops steps and features for as long as the same kind of difference remains.
 func (l *lockStep) shrink(d *divergence) *divergence {
 	began := time.Now()
-	try := func(p program) bool {
+	try := func(p program) {
 		if time.Since(began) >= *shrinkTime {
-			return false
+			return
 		}
 		smaller := l.compare(p)
 		// The director may add steps again, such as a rollback.
-		if smaller == nil || smaller.kind() != d.kind() || len(smaller.steps)+len(smaller.features) >= len(d.steps)+len(d.features) {
-			return false
+		if smaller != nil && smaller.kind() == d.kind() && len(smaller.steps)+len(smaller.features) < len(d.steps)+len(d.features) {
+			d = smaller
 		}
-		d = smaller
-		return true
 	}
 	for size := max(len(d.steps)/3, 1); size > 0; size /= 2 {
 		for end := len(d.steps) - 1; end > 0; end = min(end-size, len(d.steps)) {
@@ -195,7 +193,7 @@ func (l *lockStep) shrink(d *divergence) *divergence {
 			try(p)
 		}
 	}
-	for i := len(d.features) - 1; i >= 0; i-- {
+	for i := range slices.Backward(d.features) {
 		p := d.program
 		p.features = slices.Delete(slices.Clone(p.features), i, i+1)
 		try(p)

@@ -71,6 +71,7 @@ func scanSource(source string, words map[string]bool) string {
 			comments.WriteString(text + "\n")
 		case token.IDENT:
 			words[text] = true
+		default:
 		}
 	}
 }

@@ -32,7 +32,7 @@ func LoadZone(name string) (_ *time.Location, ok bool) {
 }
 
 // IsLocal reports whether a column holds readings of a wall clock instead of instants.
-func (c *Column) IsLocal() bool { return c.Type.ID == types.Timestamp || c.Type.ID == types.Date }
+func (col *Column) IsLocal() bool { return col.Type.ID == types.Timestamp || col.Type.ID == types.Date }
 
 // zoneOf returns the zone in which a column is compared with the clock, or "" for UTC.
 func (t *Table) zoneOf(column int) string {

@@ -132,7 +132,7 @@ func (s *stream) write(b []byte) (written int, _ error) {
 			return written, syscall.EPIPE
 		}
 		if s.unread == nil {
-			s.unread = pipeBuffers.Get().(*bytes.Buffer)
+			s.unread, _ = pipeBuffers.Get().(*bytes.Buffer)
 		}
 		n := min(len(b)-written, pipeCapacity-s.unread.Len())
 		if n == 0 {

@@ -117,7 +117,7 @@ func (h *Hub) Publish(notifications ...Notification) error {
 // publish sends notifications over one link after another until the broker has taken them. It has
 // no context because canceling a statement must not lose the notifications of its commit.
 func (h *Hub) publish(epoch, turn uint64, notifications []Notification) error {
-	q := request{epoch: epoch, turn: turn, message: message{kind: kindNotify, notifications: notifications}}
+	q := request{epoch: epoch, turn: turn, kind: kindNotify, notifications: notifications}
 	for deadline := time.Now().Add(retryFor); ; {
 		u, err := h.awaitUplink(h.ctx, deadline)
 		if err != nil {
@@ -149,7 +149,7 @@ func (h *Hub) declare(ctx context.Context, epoch, turn uint64) (*uplink, error) 
 		if err != nil {
 			return nil, err
 		}
-		if u.declared.Load() == epoch && turn == 0 || h.call(u, request{epoch: epoch, turn: turn, message: message{kind: kindDeclare}}) {
+		if u.declared.Load() == epoch && turn == 0 || h.call(u, request{epoch: epoch, turn: turn, kind: kindDeclare}) {
 			u.declared.Store(epoch)
 			return u, nil
 		}

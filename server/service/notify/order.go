@@ -21,7 +21,7 @@ func (h *Hub) takeTurn(ctx context.Context, epoch uint64) (end func([]Notificati
 	u, err := h.declare(ctx, epoch, number)
 	return func(notifications []Notification) {
 		if notifications == nil {
-			h.call(u, request{turn: number, message: message{kind: kindGiveUp}}) // a failure ends the link, and its turns
+			h.call(u, request{turn: number, kind: kindGiveUp}) // a failure ends the link, and its turns
 			return
 		}
 		_ = h.publish(epoch, number, notifications) // it reports a loss itself

@@ -257,7 +257,7 @@ func (s *Session) CatchUp() {
 	s.hub.mu.Unlock()
 	// Without a link, the listeners have been interrupted. The request changes nothing, but waits for the link's events.
 	if u != nil {
-		s.hub.call(u, request{message: message{kind: kindUnlisten}})
+		s.hub.call(u, request{kind: kindUnlisten})
 	}
 }
 
