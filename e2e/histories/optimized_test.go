@@ -41,17 +41,25 @@ func TestOptimizations(t *testing.T) {
 		setup := optimizedSetup(g, 1)
 		plain := newSubject(t, reference.DSN(), database, setup)
 		usual := newSubject(t, cluster.Nodes[int(seed)%*nodeCount].DSN(), database, setup)
-		for _, template := range optimizedTemplates() {
-			if problem := compareWithPlain(g.draw(template), usual, plain); problem != "" {
-				t.Errorf("%s\nRepeat it with: go test ./e2e/histories -run TestOptimizations -seed %d -nodes %d", problem, seed, *nodeCount)
+		compare := func(templates []string) {
+			for _, template := range templates {
+				if problem := compareWithPlain(g.draw(template), usual, plain); problem != "" {
+					t.Errorf("%s\nRepeat it with: go test ./e2e/histories -run TestOptimizations -seed %d -nodes %d", problem, seed, *nodeCount)
+				}
 			}
+		}
+		compare(optimizedTemplates())
+		// The few draws of a workload may all have missed its optimization by chance.
+		const moreDraws = 40
+		for _, name := range missedBy(t, cluster) {
+			compare(slices.Repeat(workloads[name], moreDraws))
 		}
 		plain.drop()
 		if usual.drop(); t.Failed() {
 			break
 		}
 	}
-	requireAllReached(t, cluster)
+	require.Empty(t, missedBy(t, cluster), "the generator has not reached these optimizations")
 }
 
 // optimizedTemplates returns the templates of one round: each workload a few times, and nested statements.
@@ -63,22 +71,23 @@ func optimizedTemplates() (templates []string) {
 	return append(templates, slices.Repeat([]string{"<statement>"}, nested)...)
 }
 
-// requireAllReached fails for an optimization that no node has used.
-func requireAllReached(t *testing.T, cluster *fastitest.Cluster) {
+// missedBy returns the optimizations that no node has used.
+func missedBy(t *testing.T, cluster *fastitest.Cluster) (missed []string) {
 	var used []string
 	for _, node := range cluster.Nodes {
-		answer := ask(t.Context(), connect(t, node.DSN(), "fasti"), "SELECT name FROM fasti.optimizations WHERE uses > 0 OR uses IS NULL")
+		conn := connect(t, node.DSN(), "fasti")
+		answer := ask(t.Context(), conn, "SELECT name FROM fasti.optimizations WHERE uses > 0 OR uses IS NULL")
+		require.NoError(t, conn.Close(t.Context()))
 		require.Empty(t, answer.message)
 		used = append(used, answer.lines...) // only the server of make test counts, and none counts the uses of a cache
 	}
-	var missed []string
 	for _, e := range optimization.All() {
 		require.True(t, e.Kind == optimization.Cache || workloads[e.Name] != nil || unreached[e.Name] != "", "%s has no workload", e.Name)
 		if !slices.Contains(used, e.Name) && unreached[e.Name] == "" && (*nodeCount > 1 || !slices.Contains(onlyInClusters, e.Name)) {
 			missed = append(missed, e.Name)
 		}
 	}
-	require.Empty(t, missed, "the generator has not reached these optimizations")
+	return missed
 }
 
 // drawn is a generated statement.
@@ -123,9 +132,15 @@ func (d drawn) run(t *testing.T, conn *pgconn.PgConn, prefix string) []string {
 		return append(o.lines, o.code)
 	}
 	const int4 = 23
-	_, err := conn.Prepare(t.Context(), "", prefix+d.sql, slices.Repeat([]uint32{int4}, len(d.arguments)))
-	require.NoError(t, err, "%s", d)
-	result := conn.ExecPrepared(t.Context(), "", d.arguments, nil, nil).Read()
+	types := slices.Repeat([]uint32{int4}, len(d.arguments))
+	var result *pgconn.Result
+	if d.commits { // some shortcuts need the whole statement in one message
+		result = conn.ExecParams(t.Context(), prefix+d.sql, d.arguments, types, nil, nil).Read()
+	} else {
+		_, err := conn.Prepare(t.Context(), "", prefix+d.sql, types)
+		require.NoError(t, err, "%s", d)
+		result = conn.ExecPrepared(t.Context(), "", d.arguments, nil, nil).Read()
+	}
 	if refusal, ok := errors.AsType[*pgconn.PgError](result.Err); ok && refusal.Code != "XX000" {
 		return []string{refusal.Code}
 	}
