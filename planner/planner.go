@@ -318,7 +318,7 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 // choosePaths completes the plan of a tree to which the rules have been applied.
 func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rules.Options, o Options) (physical.Node, error) {
 	if !p.ChangesSettingsPerRow { // a kept table would keep the rows of the first setting
-		root = options.Optional(optimization.KeptSmallTables, root, func(n logical.Node) logical.Node { return rules.KeepSmallTables(n, options) })
+		root = options.Optional(optimization.KeptSmallTables, root, func(n logical.Node) logical.Node { return rules.KeepSmallTables(n, &options) })
 	}
 	precomputes := p.HidesRows && o.Off.Allows(optimization.PrecomputedValues)
 	if precomputes {

@@ -19,8 +19,9 @@ const (
 
 // KeepSmallTables reads a small table once, as a WITH query, if a correlated subquery would scan it for
 // each of many outer rows. It runs after Apply, on the whole statement.
-func KeepSmallTables(root logical.Node, o Options) logical.Node {
+func KeepSmallTables(root logical.Node, o *Options) logical.Node {
 	k := tableKeeper{est: newEstimator(estimate.Source{Rows: o.Rows, Statistics: o.Statistics}), nextID: o.NextID}
+	defer func() { o.NextID = k.nextID }() // later steps add WITH queries too
 	root = k.visit(root, false)
 	for _, w := range k.kept {
 		w.Input, root = root, w
