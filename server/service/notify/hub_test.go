@@ -241,6 +241,21 @@ func TestDeposedManagerReportsItsOwnLoss(t *testing.T) {
 	})
 }
 
+// A new listener does not hear a notification that was still on its way to another listener of its node.
+func TestNothingFromBeforeListen(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *testCluster) {
+		sender := c.session(1)
+		c.session(2, "a")
+		for range 200 {
+			sender.send("a", "before")
+			late := c.session(2, "a")
+			synctest.Wait()
+			require.NoError(t, late.Deliver(func(n Notification) error { return errors.New(n.Payload) }))
+			late.Close()
+		}
+	})
+}
+
 func TestFailedCommitUndoesListen(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *testCluster) {
 		s := c.session(2, "a")

@@ -61,6 +61,11 @@ func (l *listener) listen(ctx context.Context, channels []string) error {
 		if err != nil {
 			return err
 		}
+		// Another session of this node may listen too. The notifications that are still on their way to it are
+		// from before this LISTEN. The request changes nothing, but waits for them.
+		if u.local == nil {
+			h.call(u, request{kind: kindUnlisten})
+		}
 		if l.add(u, channels) {
 			h.subscribing.Lock()
 			h.call(u, request{message: message{kind: kindListen, channels: channels}})
