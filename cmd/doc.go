@@ -2,10 +2,8 @@
 //
 // The code in this folder may touch everything.
 //
-//   - internal/record, internal/literal: the cells that file readers produce; numbers and dates as
-//     people write them.
-//   - internal/textfile, internal/parquetfile, internal/workbook: CSV and JSON files with their
-//     encodings; the readers that wrap parquet-go and excelize.
+//   - internal/textfile, internal/workbook: the readers of CSV and JSON files with their encodings, and
+//     the one that wraps excelize.
 //   - internal/load, internal/export: fasti import and fasti export, which are clients of the
 //     server.
 //   - internal/unarchive: fasti restore from the archive of a table.

@@ -131,6 +131,8 @@ func (d *deparser) column(n physical.Node, i int) string {
 			return "locator"
 		}
 		return d.name(n.Alias, n.Table.Columns[n.Columns[i]].Name)
+	case *physical.ArchiveScan:
+		return d.name(n.Alias, n.Out[i].Name)
 	case *physical.VirtualScan:
 		return d.name(n.Alias, n.Out[i].Name)
 	case *physical.CTEScan:

@@ -133,7 +133,7 @@ func Explain(plan physical.Node, o ExplainOptions) ([]string, error) {
 func scans(n physical.Node) int {
 	k := 0
 	switch n := n.(type) {
-	case *physical.Scan, *physical.VirtualScan, *physical.CTEScan:
+	case *physical.Scan, *physical.VirtualScan, *physical.ArchiveScan, *physical.CTEScan:
 		k = 1
 	case *physical.Choose:
 		if n.GivesWay {
@@ -406,6 +406,8 @@ func (x *explainer) describe(n physical.Node) *block {
 	switch n := n.(type) {
 	case *physical.Scan:
 		return x.scan(n)
+	case *physical.ArchiveScan:
+		return x.onTable("Archive Scan", n.Table, n.Alias)
 	case *physical.VirtualScan:
 		return x.onTable("Virtual Scan", &schema.Table{Namespace: n.Namespace, Name: n.Name}, n.Alias)
 	case *physical.Input:

@@ -113,7 +113,7 @@ type Prepared struct {
 	Routines bool
 	// WrittenRollups, Deletes and Periods are as in bound.Statement.
 	WrittenRollups []schema.ObjectID
-	Deletes        map[schema.TableID]bound.Choice
+	Deletes        map[schema.TableID]bound.Deleting
 	Periods        map[int]string
 	// HidesRows reports that it reads through policies or a security_barrier view. The counts of its operators
 	// then include rows that the role must not know of.

@@ -13,10 +13,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
 	"github.com/dejaq/fasti/cmd/internal/load"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
 	"github.com/dejaq/fasti/cmd/internal/workbook"
+	"github.com/dejaq/fasti/server/protocol/literal"
 )
 
 func newImportCommand() *cobra.Command {

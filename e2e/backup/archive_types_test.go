@@ -14,8 +14,8 @@ import (
 	"github.com/dejaq/fasti/internal/gotest"
 )
 
-// TestArchiveOfEveryType archives awkward values of each type in pg_type, and arrays of them. A restore must give
-// back the same types and texts, and DuckDB must read every column of the files.
+// TestArchiveOfEveryType archives awkward values of each type in pg_type, and arrays of them. A restore and read_parquet
+// must give back the same types and texts, and DuckDB must read every column of the files.
 func TestArchiveOfEveryType(t *testing.T) {
 	gotest.Slow(t)
 	fastitest.Parallel(t)
@@ -53,6 +53,8 @@ func TestArchiveOfEveryType(t *testing.T) {
 	psql(t, dsn, dropBefore(3), dropBefore(31))
 	succeeds(t, "restore", "--dsn", dsn, "--from", place, "--table", "cpu", "--as", "back")
 	require.Equal(t, want, shown("back"))
+	psql(t, dsn, "CREATE VIEW in_place AS SELECT * FROM read_parquet('"+place+"/fasti.public.cpu/*.parquet')")
+	require.Equal(t, want, shown("in_place"))
 	require.Equal(t, fmt.Sprint(rows), duckDB(t, "CREATE TABLE t AS FROM read_parquet('"+place+"/*/*.parquet', union_by_name = true); SELECT count(*) FROM t"))
 }
 

@@ -21,7 +21,7 @@ import (
 var archiveReadings = flag.Int("archive-readings", 0, "how many readings TestArchiveRate loads; 0 skips it")
 
 // TestArchiveRate compares archiving with DuckDB's COPY of the same rows to a Parquet file. Fasti's time
-// includes the checksums, the syncs and reading the files back.
+// includes the checksums, the syncs and reading the files back. Then both query the archive with read_parquet.
 func TestArchiveRate(t *testing.T) {
 	gotest.Slow(t)
 	if *archiveReadings == 0 {
@@ -37,6 +37,14 @@ func TestArchiveRate(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return string(out)
+	}
+	// timeInDuckDB returns milliseconds. A first run fills DuckDB's cache, as the load has filled Fasti's.
+	timeInDuckDB := func(sql string) (wall, cpu float64) {
+		out := duck(sql + ";\n.timer on\n" + sql + ";\n")
+		var user, system float64
+		_, err := fmt.Sscanf(regexp.MustCompile(`real .*`).FindString(out), "real %f user %f sys %f", &wall, &user, &system)
+		require.NoError(t, err, out)
+		return 1000 * wall, 1000 * (user + system)
 	}
 	for sql := range strings.SplitAfterSeq(strings.ReplaceAll(string(script), ":readings", strconv.Itoa(*archiveReadings)), ";\n") {
 		if strings.Contains(sql, "TABLE readings") || strings.Contains(sql, "INTO readings") {
@@ -58,12 +66,8 @@ func TestArchiveRate(t *testing.T) {
 		fasti.exec(t, "BEGIN; SELECT count(*) FROM drop_chunks('readings', older_than => timestamp '2100-01-01'); ROLLBACK")
 		ourCPU, ourWall = append(ourCPU, millis(server.CPU(t)-cpu)), append(ourWall, millis(time.Since(began)))
 
-		// The first COPY fills DuckDB's cache, as the load has filled Fasti's.
-		out := duck(fmt.Sprintf("COPY readings TO '%s';\n.timer on\nCOPY readings TO '%[1]s';\n", file))
-		var wall, user, system float64
-		_, err := fmt.Sscanf(regexp.MustCompile(`real .*`).FindString(out), "real %f user %f sys %f", &wall, &user, &system)
-		require.NoError(t, err, out)
-		theirCPU, theirWall = append(theirCPU, 1000*(user+system)), append(theirWall, 1000*wall)
+		wall, used := timeInDuckDB(fmt.Sprintf("COPY readings TO '%s'", file))
+		theirCPU, theirWall = append(theirCPU, used), append(theirWall, wall)
 	}
 	const digest = "SELECT count(*), sum(hash(ts, device, state, celsius, watts, energy, latency, client, msg)) FROM "
 	require.Equal(t, duck(digest+"readings"), duck(digest+"'"+place+"/*/*.parquet'"))
@@ -71,4 +75,26 @@ func TestArchiveRate(t *testing.T) {
 	t.Logf("Fasti  %5.0f ms of CPU, %5.0f ms elapsed, %.1f MB", median(ourCPU), median(ourWall), float64(sizeOfFiles(t, place))/1e6)
 	t.Logf("DuckDB %5.0f ms of CPU, %5.0f ms elapsed, %.1f MB", median(theirCPU), median(theirWall), float64(sizeOfFiles(t, file))/1e6)
 	t.Logf("Fasti's time / DuckDB's, medians of %d: elapsed %.2f, CPU %.2f", tries, median(ourWall)/median(theirWall), median(ourCPU)/median(theirCPU))
+
+	fasti.exec(t, "SELECT count(*) FROM drop_chunks('readings', older_than => timestamp '2100-01-01')")
+	const files = "read_parquet('%s/fasti.public.readings/*.parquet', union_by_name => true)"
+	middle := strings.TrimSpace(duck("SELECT ts FROM readings ORDER BY ts LIMIT 1 OFFSET (SELECT count(*) // 2 FROM readings)"))
+	for _, query := range []string{
+		"SELECT sum(celsius), max(watts) FROM " + files,
+		"SELECT device, avg(celsius), max(ts) FROM " + files + " GROUP BY 1 ORDER BY 1 LIMIT 1",
+		"SELECT count(*) FROM " + files + " WHERE msg LIKE '%%7%%'",
+		"SELECT avg(watts) FROM " + files + " WHERE ts BETWEEN timestamp '" + middle + "' AND timestamp '" + middle + "' + interval '1 hour'",
+	} {
+		var ours, theirs []float64
+		sql := fmt.Sprintf(query, place)
+		for range tries {
+			fasti.exec(t, sql)
+			began := time.Now()
+			fasti.exec(t, sql)
+			ours = append(ours, millis(time.Since(began)))
+			wall, _ := timeInDuckDB(sql)
+			theirs = append(theirs, wall)
+		}
+		t.Logf("read_parquet: Fasti %4.0f ms, DuckDB %4.0f ms, ratio %.2f: %s", median(ours), median(theirs), median(ours)/median(theirs), strings.Replace(query, files, "…", 1))
+	}
 }

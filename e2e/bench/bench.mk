@@ -76,7 +76,7 @@ bench.backup = $(report) -run TestBackupRate
 bench.import = $(report) -run TestImportRate
 ### operators: windows, percentiles and large joins beside DuckDB, whose command must be installed (READINGS=3072000)
 bench.operators = ./e2e/bench -run TestOperators -operator-readings $(or $(READINGS),3072000)
-### archive: the elapsed and the CPU time of archiving READINGS (3072000) beside DuckDB's COPY to Parquet
+### archive: the elapsed and the CPU time of archiving READINGS (3072000) beside DuckDB's COPY to Parquet, and the time of read_parquet in both
 bench.archive = ./e2e/bench -run TestArchiveRate -archive-readings $(or $(READINGS),3072000)
 ### follow: fasti migrate --follow beside pgbench's rate, and --finish with ten times the rows
 bench.follow = $(report) -run TestFollowRate

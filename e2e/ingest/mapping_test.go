@@ -90,9 +90,19 @@ func TestMapping(t *testing.T) {
 		c.post(204, inSeconds, "filled v=1 1")
 		c.expect("SELECT host FROM filled", "none")
 	})
-	run("local times east of UTC", func(c client) {
-		c.exec("CREATE TABLE tokyo (time timestamp, v float8) WITH (time_zone = 'Asia/Tokyo', retention = '100 years')")
-		require.Contains(c.t, c.post(400, inSeconds, "tokyo v=1 1"), "Asia/Tokyo")
+	run("local times", func(c client) {
+		c.exec("CREATE TABLE berlin (time timestamp PRIMARY KEY, v float8) WITH (time_zone = 'Europe/Berlin', retention = '100 years')")
+		c.post(204, inSeconds, "berlin v=1 1719792000\nberlin v=2 1729992600")
+		require.Contains(c.t, c.post(400, inSeconds, "berlin v=3 1729989000"), "this hour twice")
+		c.expect("SELECT time::text, v FROM berlin ORDER BY 1", "2024-07-01 02:00:00|1", "2024-10-27 02:30:00|2")
+	})
+	run("the first points beside a dump", func(c client) {
+		c.exec("CREATE TABLE dumped (time timestamptz, host text, v float8, PRIMARY KEY (host, time))")
+		dump := s.Connect(t)
+		require.NoError(c.t, dump.PgConn().Exec(c.t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1; LOCK TABLE dumped IN ACCESS SHARE MODE").Close())
+		c.post(204, inSeconds, "dumped,host=a v=1 1")
+		require.NoError(c.t, dump.PgConn().Exec(c.t.Context(), "TABLE dumped; COMMIT").Close())
+		c.expect("SELECT unnest(reloptions) FROM pg_class WHERE relname = 'dumped' ORDER BY 1", "field_columns=v", "tag_columns=host")
 	})
 	run("typed tags beside a series ID", func(c client) {
 		c.exec("CREATE TABLE hashed (time timestamptz, series_id bigint, core int, v float8, PRIMARY KEY (series_id, time))")

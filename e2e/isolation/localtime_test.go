@@ -41,6 +41,7 @@ func TestLocalTimes(t *testing.T) {
 			"SELECT add_retention_policy('t', interval '6 hours')", "Pacific/Honolulu"},
 		{"SET timezone = 'Asia/Tokyo';" + create + "WITH (retention = '6 hours')", "UTC"},
 		{create + "WITH (retention = '6 hours', time_zone = 'asia/tokyo')", "Asia/Tokyo"},
+		{create + "WITH (retention = '6 hours')", "America/Los_Angeles"},
 		{create + "WITH (retention = '6 hours'); ALTER DATABASE fasti SET timezone = 'America/Denver'", "America/Denver"},
 		{create + "WITH (retention = '6 hours'); ALTER ROLE fasti SET TIME ZONE -11", "-11"},
 		{"SET timezone = 'America/New_York';" + create + "WITH (retention = '6 hours')", "-11"}, // that role is further west
@@ -49,6 +50,10 @@ func TestLocalTimes(t *testing.T) {
 		require.Equal(t, []int32{0, 4}, ages(), c.setUp)
 		run("DROP TABLE t", "SET timezone = 'UTC'")
 	}
+
+	run(create+"WITH (time_zone = 'America/Los_Angeles')", "SET timezone = 'America/Los_Angeles'", fill, "SET timezone = 'UTC'", "SELECT drop_chunks('t', interval '6 hours')")
+	require.Equal(t, []int32{0, 4}, ages())
+	run("DROP TABLE t")
 
 	_, err = conn.Exec(t.Context(), create+"WITH (ttl_column = 'ts')")
 	require.ErrorContains(t, err, "has no time zone")

@@ -87,7 +87,7 @@ var doors = map[string]string{
 	"github.com/cockroachdb/pebble":       "kv/storage/store",
 	"github.com/pingcap/tidb/pkg/parser":  "sql/syntax/skel",
 	"github.com/jackc/pgproto3":           "server/protocol/pgwire",
-	"github.com/parquet-go/parquet-go":    "cmd/internal/parquetfile server/protocol/parquetenc",
+	"github.com/parquet-go/parquet-go":    "server/protocol/parquetfile server/protocol/parquetenc",
 	"github.com/xuri":                     "cmd/internal/workbook",
 	"github.com/blevesearch/snowballstem": "sql/value/textsearch",
 	"github.com/minio/minio-go":           "server/service/backup/place",

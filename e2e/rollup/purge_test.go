@@ -32,6 +32,12 @@ func TestPurgeOrCorrection(t *testing.T) {
 		"BEGIN; DELETE FROM r; INSERT INTO r VALUES ('2024-01-05', 1, 1); COMMIT" + sums + "1 1",
 		"BEGIN; DELETE FROM r WHERE ts BETWEEN '2000-01-01' AND '2024-01-02 23:00'; INSERT INTO r VALUES ('2024-01-02', 1, 1); COMMIT" + sums + "385 385",
 		"SELECT add_continuous_aggregate_policy('c', NULL, interval '1 hour', interval '1 hour')\nDELETE FROM r WHERE dev = 1 AND ts < now()" + sums + "264 264",
+		"UPDATE r SET v = 9999 WHERE dev = 1 AND ts = '2024-01-05'\nDELETE FROM r WHERE v = 9999 AND ts < now()" + sums + "503 503",
+		"UPDATE r SET v = 9999 WHERE ts = '2023-12-31'\nDELETE FROM r WHERE ts < '2024-02-01' AND abs(v) > 100" + sums + "503 503",
+		// A purge that spares the outliers.
+		"UPDATE r SET v = 9999 WHERE dev = 1 AND ts = '2024-01-02'\nDELETE FROM r WHERE v < 100 AND ts < '2024-01-05'" + sums + "10287 10502",
+		// A purge with a transaction for each time. Its first 32 times count as corrections.
+		"DO $$ BEGIN FOR i IN 1..96 LOOP DELETE FROM r WHERE ts = (SELECT min(ts) FROM r); COMMIT; END LOOP; END $$" + sums + "336 464",
 		// Purges, although they leave older rows or none, or do not name the time.
 		"CREATE TABLE keep AS SELECT 1 AS dev, interval '30 days' AS span\nDELETE FROM r USING keep WHERE r.dev = keep.dev AND ts < now() - span" + sums + "264 504",
 		"DELETE FROM r WHERE age(ts) > '30 days'" + sums + "0 504",
@@ -69,4 +75,22 @@ func TestPurgeAwaitsWriters(t *testing.T) {
 	script(t, writer, "COMMIT")
 	require.NoError(t, <-done)
 	script(t, writer, sums[1:]+"1384 1504")
+}
+
+// Two purges of one table take turns. Otherwise the commit of each would wait for the other.
+func TestConcurrentPurges(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	first, second := suite.Connect(t), suite.Connect(t)
+	script(t, first, readings+"BEGIN\nDELETE FROM r WHERE dev = 1 AND ts < '2024-01-03'")
+	done := make(chan error, 1)
+	go func() {
+		_, err := second.Exec(t.Context(), "BEGIN; DELETE FROM r WHERE dev = 2 AND ts < '2024-01-05 00:00+00'; COMMIT")
+		done <- err
+	}()
+	time.Sleep(500 * time.Millisecond) // the second has usually come to its wait by then
+	script(t, first, "COMMIT")
+	require.NoError(t, <-done)
+	script(t, first, sums[1:]+"360 504")
 }

@@ -390,7 +390,7 @@ func (t *Txn) keepTable(w *table) {
 
 // isChanging reports whether the transaction has the lock that a change of a table needs.
 func (t *Txn) isChanging(storage schema.TableID) bool {
-	return t.locks.Has(storage, tablelock.RedefineParent)
+	return t.locks.Has(storage, tablelock.RedefineParent) || t.locks.Has(storage, tablelock.Remap)
 }
 
 // ChangeTable takes a storage in AccessExclusive, which has to come before a change of the

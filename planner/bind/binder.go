@@ -37,7 +37,7 @@ type statementState struct {
 	writtenRollups []schema.ObjectID
 	// periods and deletes are as in bound.Statement.
 	periods map[int]string
-	deletes map[schema.TableID]bound.Choice
+	deletes map[schema.TableID]bound.Deleting
 	// readsCTID says that the statement names the column ctid.
 	readsCTID bool
 	// setsPerRow says that a call of set_config reads columns. A correlated subquery must then run for each row.

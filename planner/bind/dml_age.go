@@ -22,12 +22,16 @@ func (b *Binder) noteChoice(t *schema.Table, input logical.Node) {
 	for _, c := range b.ctes {
 		nodes = append(nodes, c.with.Query)
 	}
-	var times []int
+	var times, values []int
+	aggregated := b.aggregatedColumns(t)
 	var all expr.And
 	for i := 0; i < len(nodes); i++ {
 		nodes = append(nodes, nodes[i].Inputs()...)
 		if s, ok := nodes[i].(*logical.Scan); ok && s.Table.ID == t.ID {
 			times = append(times, s.ColumnID(t.Time))
+			for _, ordinal := range aggregated {
+				values = append(values, s.ColumnID(ordinal))
+			}
 		}
 		logical.Exprs(nodes[i], func(e expr.Expr) {
 			if _, isProject := nodes[i].(*logical.Project); !isProject || !isColumn(e) { // passing the time on is no use of it
@@ -35,16 +39,48 @@ func (b *Binder) noteChoice(t *schema.Table, input logical.Node) {
 			}
 		})
 	}
+	reads := func(columns []int) bool {
+		return slices.ContainsFunc(expr.Columns(all), func(id int) bool { return slices.Contains(columns, id) })
+	}
 	choice := bound.ByOtherColumns
 	if limitsOf(all, times) == fromAbove {
 		choice = bound.ByAge
-	} else if slices.ContainsFunc(expr.Columns(all), func(id int) bool { return slices.Contains(times, id) }) {
+	} else if reads(times) {
 		choice = bound.ByTime
 	}
 	if b.deletes == nil {
-		b.deletes = map[schema.TableID]bound.Choice{}
+		b.deletes = map[schema.TableID]bound.Deleting{}
 	}
-	b.deletes[t.ID] = max(b.deletes[t.ID], choice)
+	b.deletes[t.ID] = bound.Deleting{Choice: max(b.deletes[t.ID].Choice, choice), TestsValue: b.deletes[t.ID].TestsValue || reads(values)}
+}
+
+// aggregatedColumns returns the ordinals of the numbers in t that its continuous aggregates compute with.
+func (b *Binder) aggregatedColumns(t *schema.Table) (ordinals []int) {
+	for _, o := range b.View().RollupsOn(schema.ObjectID(t.ID)) {
+		query, err := newDescriber(b.Options).inRollupAnalysis(false).viewQuery(o, nil, &scope{})
+		if err != nil {
+			continue // a read of it reports that
+		}
+		// An aggregation comes before its scans in this walk.
+		used := logical.Set{}
+		for nodes := []logical.Node{query.node}; len(nodes) > 0; nodes = append(nodes[1:], nodes[0].Inputs()...) {
+			switch n := nodes[0].(type) {
+			case *logical.Aggregate:
+				for _, call := range n.Aggs {
+					for i := 0; i < len(call.Args) && !call.Distinct; i++ { // the distinct values of a column name things
+						used.AddExpr(call.Args[i])
+					}
+				}
+			case *logical.Scan:
+				for i, c := range n.Out {
+					if n.Table.ID == t.ID && used.Has(c.ID) && n.Ordinals[i] != t.Time && c.T.Base().IsNumber() {
+						ordinals = append(ordinals, n.Ordinals[i])
+					}
+				}
+			}
+		}
+	}
+	return ordinals
 }
 
 func isColumn(e expr.Expr) bool {

@@ -53,6 +53,9 @@ func (b *Binder) tableExpr(t ast.TableExpr, sc *scope) (logical.Node, []*item, e
 	case *ast.SubqueryRef:
 		return b.subqueryRef(t, sc)
 	case *ast.FuncRef:
+		if b.readsArchive(t) {
+			return b.archiveRef(t, sc)
+		}
 		return b.funcRef(t, sc)
 	case *ast.JoinExpr:
 		return b.join(t, sc)

@@ -43,7 +43,7 @@ type Statement struct {
 	// the session runs statements of its own between the rows.
 	WrittenRollups []schema.ObjectID
 	// Deletes says how it chooses the rows that it deletes from sources of continuous aggregates.
-	Deletes map[schema.TableID]Choice
+	Deletes map[schema.TableID]Deleting
 	// Periods names, by their positions from 0, the parameters whose text must pass policy.CheckUnit.
 	Periods map[int]string
 	// Procedure is set for a CALL of a user-defined procedure. Root computes its arguments.
@@ -140,6 +140,13 @@ type Source struct {
 
 // Index names an index of a table.
 type Index struct{ Table, ID schema.TableID }
+
+// Deleting describes how a statement chooses the rows that it deletes from a table.
+type Deleting struct {
+	Choice Choice
+	// TestsValue says that it tests a column which a continuous aggregate computes with, as a search for outliers does.
+	TestsValue bool
+}
 
 // Choice says what part the time has in choosing the rows that a statement deletes.
 type Choice uint8

@@ -127,7 +127,6 @@ func (b *binder) addRetentionPolicy(c *Call) (*bound.Statement, error) {
 	if p.Config, err = configText(map[string]any{"drop_after": after.config}); err != nil {
 		return nil, err
 	}
-	b.assumeZone(n)
 	return c.storePolicy(change, n, &p), nil
 }
 

@@ -256,7 +256,6 @@ func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schem
 		return nil
 	}
 	err := b.alterTable(c, st, rows, &ast.AlterAction{Kind: "SET", Options: ofTable})
-	b.assumeZone(rows)
 	return err
 }
 

@@ -1,14 +1,9 @@
 package ddl
 
 import (
-	"cmp"
-	"fmt"
-	"time"
-
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -55,35 +50,5 @@ func (b *binder) settleZone(st *bound.Statement, old, t *schema.Table) error {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "ttl_column \"%s\" has no time zone", c.Name).
 			WithHint("Use the type timestamptz, or name the zone of its values, as in time_zone = 'UTC'.")
 	}
-	if old == nil || old.Retention != t.Retention || old.Sliced() && !old.Columns[old.Time].IsLocal() {
-		b.assumeZone(t)
-	}
 	return nil
-}
-
-// assumeZone gives a table with a retention and local times the session's zone, if that is ever behind UTC.
-// A zone that is ahead must be named, because it would drop rows early if they are in UTC after all.
-func (b *binder) assumeZone(t *schema.Table) {
-	// A guess must not change the meaning of another column.
-	hasDeadline := localDeadline(t, schema.DueIndex) != nil || localDeadline(t, schema.TTLIndex) != nil
-	if t.Zone != "" || t.Retention == 0 || !t.Sliced() || !t.Columns[t.Time].IsLocal() || hasDeadline ||
-		b.RequireLevel(cluster.LevelTableZones, "") != nil {
-		return
-	}
-	zone := cmp.Or(b.Options.Values.Zone, time.UTC)
-	january := time.Date(2025, time.January, 1, 0, 0, 0, 0, zone)
-	_, winter := january.Zone()
-	_, summer := january.AddDate(0, 6, 0).Zone()
-	behind := -min(winter, summer)
-	if behind <= 0 {
-		return
-	}
-	// Without a zone, retention waits for that of every role. The guess must not undo that for a role further west.
-	if view := b.Options.View; view != nil && policy.RetentionTime(view, t, january, b.Options.Values.Zones).Before(schema.WallClock(january, zone)) {
-		return
-	}
-	t.Zone = zone.String()
-	if _, isKnown := schema.LoadZone(t.Zone); !isKnown { // it is an offset or a POSIX rule
-		t.Zone = fmt.Sprintf("Etc/GMT+%d", min(12, (behind+3599)/3600))
-	}
 }

@@ -30,6 +30,10 @@ func (e *Estimator) Of(n logical.Node) Relation {
 func (e *Estimator) compute(n logical.Node) Relation {
 	switch n := n.(type) {
 	case *logical.Scan:
+		if n.ReadsArchive() { // it is usually larger than the tables that it is joined with
+			const archivedRows = 1e8
+			return Relation{Rows: archivedRows}.filter(n.Filter)
+		}
 		if n.Virtual {
 			return Relation{Rows: UnknownRows}.filter(n.Filter)
 		}

@@ -68,7 +68,7 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 	switch n := n.(type) {
 	case *physical.Scan:
 		return p.tables.table(n.Table, func(i int) int { return n.Columns[i] }).filter(n.Filter)
-	case *physical.VirtualScan, *physical.Input:
+	case *physical.VirtualScan, *physical.ArchiveScan, *physical.Input:
 		return Relation{Rows: UnknownRows}
 	case *physical.Values:
 		return Relation{}.withRows(float64(len(n.Rows)))

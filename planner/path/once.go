@@ -34,7 +34,7 @@ func (c *chooser) repeatsForChunks(n logical.Node) bool {
 	case *logical.Lock, *logical.Input:
 		return false
 	case *logical.Scan:
-		if n.Sample != nil {
+		if n.Sample != nil || n.ReadsArchive() {
 			return false
 		}
 	case *logical.CTEScan:

@@ -53,12 +53,13 @@ const (
 	kindPartitionTop
 	kindPieces
 	kindPieceResults
+	kindArchiveScan
 	kindEnd
 )
 
 // emptyNodes has a node of each kind.
 var emptyNodes = [kindEnd]Node{
-	kindScan: &Scan{}, kindVirtualScan: &VirtualScan{}, kindInput: &Input{}, kindValues: &Values{},
+	kindScan: &Scan{}, kindVirtualScan: &VirtualScan{}, kindArchiveScan: &ArchiveScan{}, kindInput: &Input{}, kindValues: &Values{},
 	kindFilter: &Filter{}, kindProject: &Project{}, kindAggregate: &Aggregate{}, kindJoin: &Join{},
 	kindSort: &Sort{}, kindLimit: &Limit{}, kindAppend: &Append{}, kindGather: &Gather{},
 	kindInsert: &Insert{}, kindUpdate: &Update{}, kindDelete: &Delete{}, kindCreateTable: &CreateTable{},
@@ -131,6 +132,13 @@ func (c *coder) node(v *Node) {
 		c.ints(&n.FirstOf)
 		c.bool(&n.OnePerRun)
 		maybe(c, &n.Sample, c.sample)
+		c.fields(&n.Out)
+	case *ArchiveScan:
+		c.table(&n.Table)
+		c.string(&n.Folder)
+		c.string(&n.Alias)
+		c.ints(&n.Columns)
+		list(c, &n.Bounds, c.keyCond)
 		c.fields(&n.Out)
 	case *VirtualScan:
 		c.string(&n.Namespace)

@@ -156,6 +156,8 @@ func (g *gen) node(depth int) Node {
 		}
 	case kindVirtualScan:
 		return &VirtualScan{Namespace: g.string(), Name: g.string(), Alias: g.string(), Columns: g.ints(), Out: g.fields()}
+	case kindArchiveScan:
+		return &ArchiveScan{Table: g.table(), Folder: g.string(), Alias: g.string(), Columns: g.ints(), Bounds: g.path().Bounds, Out: g.fields()}
 	case kindInput:
 		return &Input{Out: g.fields()}
 	case kindValues:

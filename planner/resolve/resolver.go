@@ -23,6 +23,12 @@ type Catalog interface {
 	Table(namespace, name string) (t *schema.Table, virtual bool)
 }
 
+// Archives is a Catalog that knows the archives of tables.
+type Archives interface {
+	// ArchivedTable returns the time-partitioned table whose archive a folder is, or nil.
+	ArchivedTable(folder string) (*schema.Table, error)
+}
+
 // Options are the surroundings of a statement.
 type Options struct {
 	Catalog Catalog

@@ -9,7 +9,8 @@
 //     notices a client that has gone.
 //   - pgwire: wraps pgproto3: the PostgreSQL protocol.
 //   - rowenc, copyio: result rows for the protocol; COPY data in both directions.
-//   - parquetenc: writes Parquet files, wrapping parquet-go.
+//   - parquetenc, parquetfile: write and read Parquet files, wrapping parquet-go.
+//   - record, literal: the cells that file readers produce; numbers and dates as people write them.
 //   - pgoutput: change records, and their messages.
 //   - settings: run-time parameters: SET, SHOW and their typed values.
 //   - point: the decoders of line protocol and Prometheus remote write.

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // Options describe an export.

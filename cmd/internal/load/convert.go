@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/literal"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 const copyNull = `\N`

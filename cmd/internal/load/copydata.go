@@ -6,7 +6,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // copyData is an io.Reader that yields the rows of a file in the text format of COPY.

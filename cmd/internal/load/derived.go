@@ -10,8 +10,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/literal"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // A file without a column of timestamps may have its time in several columns, or inside a JSON object. The

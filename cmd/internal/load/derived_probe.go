@@ -9,8 +9,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // This file decides which files get an added time column, and where it comes from.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // expandFolders replaces each folder with the files below it. Like Spark and Arrow, it leaves out

@@ -14,10 +14,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
-	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
 	"github.com/dejaq/fasti/cmd/internal/workbook"
+	"github.com/dejaq/fasti/server/protocol/literal"
+	"github.com/dejaq/fasti/server/protocol/record"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -3,7 +3,7 @@ package load
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // This file chooses the decimal mark. A wrong choice changes 1,234 or 1.234 by a factor of 1,000 without any

@@ -11,10 +11,10 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/dejaq/fasti/cmd/internal/parquetfile"
-	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
 	"github.com/dejaq/fasti/cmd/internal/workbook"
+	"github.com/dejaq/fasti/server/protocol/parquetfile"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 const gzipMagic = "\x1f\x8b"

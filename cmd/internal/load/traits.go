@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/literal"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // traits is a set of facts about a cell. The traits of a column are the union of its cells'.

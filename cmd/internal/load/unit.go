@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/server/protocol/literal"
 )
 
 // This file decides whether the numbers of a column are times, and in which unit. All numbers in a

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/literal"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // nullMarker stands for NULL in an unquoted field. A row of NULLs needs it, because empty rows are

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"unicode"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // This file handles totals, footnotes and trailers. It never skips one unasked, because "Total" may be the

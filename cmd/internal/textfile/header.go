@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"unicode"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/server/protocol/literal"
 )
 
 // This file finds the header. The lines above it are the only ones that are skipped without a flag, apart

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 var (

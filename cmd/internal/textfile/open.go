@@ -7,7 +7,7 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // sampleBytes is how much of a file decides its format, delimiter and header.

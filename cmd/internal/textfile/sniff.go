@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/literal"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // sampleRecords is how many records decide the delimiter and the header.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 var errRowTooLong = fmt.Errorf("the row is longer than %d MiB; a closing quotation mark may be missing", record.MaxRowBytes>>20)

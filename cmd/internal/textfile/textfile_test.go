@@ -16,7 +16,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"pgregory.net/rapid"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 const null = "<NULL>"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // CSVWriter writes a CSV file that Open reads back to the same cells.

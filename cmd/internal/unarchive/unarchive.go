@@ -16,9 +16,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dejaq/fasti/cmd/internal/parquetfile"
-	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/protocol/parquetfile"
+	"github.com/dejaq/fasti/server/protocol/record"
 	"github.com/dejaq/fasti/server/service/backup/archive"
 	"github.com/dejaq/fasti/server/service/backup/place"
 	"github.com/dejaq/fasti/server/service/slicearchive/shelf"

@@ -12,7 +12,7 @@ import (
 	"github.com/xuri/excelize/v2"
 	"github.com/xuri/nfp"
 
-	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/server/protocol/literal"
 )
 
 // styleTypes returns the type of a number in each style. A workbook stores a date as a number of days,

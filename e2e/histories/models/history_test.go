@@ -134,10 +134,10 @@ func (h *history) present() time.Time {
 // ago returns the time so many units before the present.
 func (h *history) ago(units int) time.Time { return h.present().Add(-time.Duration(units) * h.unit) }
 
-// lag returns how far the server may take the present to be behind. Without the table's zone, it goes by UTC if that is earlier.
+// lag returns how far the server may take the present to be behind. Without the table's zone, it may go by the westernmost one.
 func (h *history) lag() time.Duration {
 	if _, offset := h.now().In(h.zone).Zone(); h.isLocal && !h.namesZone {
-		return time.Duration(max(offset, 0)) * time.Second
+		return time.Duration(offset)*time.Second + 12*time.Hour
 	}
 	return 0
 }
@@ -172,14 +172,6 @@ func idList(rows []reading) string {
 	return strings.Join(ids, ", ")
 }
 
-// payloadText is how the payloads are compared. A Parquet decimal has one scale for all values.
-func (h *history) payloadText() string {
-	if h.payload.Type == "numeric" {
-		return "trim_scale(payload)::text"
-	}
-	return "payload::text"
-}
-
 // insert adds a few rows. Only one that may lie in a frozen bucket may be refused.
 func (h *history) insert() {
 	for range 1 + h.random.IntN(3) {
@@ -187,8 +179,8 @@ func (h *history) insert() {
 		// The ID in the microseconds gives each row a time of its own.
 		age := time.Duration(h.random.Int64N(int64(h.unit) * oneOf[int64](h.world, 1, 4, 12, 12, 20)))
 		r := reading{at: h.present().Add(-age).Truncate(time.Second).Add(time.Duration(h.lastID) * time.Microsecond), id: h.lastID, device: h.random.IntN(4), value: h.random.IntN(1000)}
-		sql := fmt.Sprintf("INSERT INTO receipts VALUES (%d, %s); INSERT INTO readings VALUES (%[2]s, %[1]d, %[3]d, %d, (%s)::%s) RETURNING %s",
-			r.id, h.literal(r.at), r.device, r.value, oneOf(h.world, h.payload.Values...), h.payload.Type, h.payloadText())
+		sql := fmt.Sprintf("INSERT INTO receipts VALUES (%d, %s); INSERT INTO readings VALUES (%[2]s, %[1]d, %[3]d, %d, (%s)::%s) RETURNING payload::text",
+			r.id, h.literal(r.at), r.device, r.value, oneOf(h.world, h.payload.Values...), h.payload.Type)
 		h.logf("%s;", sql)
 		rows, err := h.try(sql)
 		if err != nil && strings.Contains(err.Error(), "frozen bucket") && r.at.Before(h.settled) {
@@ -377,6 +369,22 @@ func (h *history) check() {
 		require.Less(h, time.Since(began), progressLimit, "row %d of %s has expired long ago, but stays", rows[0].id, rows[0].at)
 	}
 	require.Equal(h, h.buckets(), h.query("%s", h.bucketQuery()), "the buckets")
+	h.checkArchive()
+}
+
+func (h *history) archive() string {
+	return "read_parquet('" + h.place + "/fasti.public.readings/*.parquet', union_by_name => true)"
+}
+
+// checkArchive reads the archived rows in place, from the time of the middle one on, so that some files are skipped.
+func (h *history) checkArchive() {
+	if h.place == "" || len(h.archived) == 0 {
+		return
+	}
+	rows := slices.SortedFunc(maps.Values(h.archived), func(a, b reading) int { return a.at.Compare(b.at) })
+	rows = rows[len(rows)/2:]
+	got := h.query("SELECT string_agg(id::text, ', ' ORDER BY ts) FROM %s WHERE ts >= %s", h.archive(), h.literal(rows[0].at))
+	require.Equal(h, []string{idList(rows)}, got, "the later rows of the archive")
 }
 
 // bucketOf names the bucket of a time.
@@ -426,7 +434,8 @@ func (h *history) restoreArchive() {
 	for _, r := range slices.SortedFunc(maps.Values(h.archived), func(a, b reading) int { return cmp.Compare(a.id, b.id) }) {
 		want = append(want, fmt.Sprint(r.id, "|", r.value, "|", r.payload))
 	}
-	require.Equal(h, want, h.query("SELECT id, value, %s FROM earlier ORDER BY id", h.payloadText()), "the archived rows")
+	require.Equal(h, want, h.query("SELECT id, value, payload::text FROM earlier ORDER BY id"), "the restored rows")
+	require.Equal(h, want, h.query("SELECT id, value, payload::text FROM %s ORDER BY id", h.archive()), "the archived rows")
 	const typeOfPayload = "SELECT atttypid, atttypmod FROM pg_attribute WHERE attrelid = '%s'::regclass AND attname = 'payload'"
 	require.Equal(h, h.query(typeOfPayload, "readings"), h.query(typeOfPayload, "earlier"), "the type of the payload")
 	h.exec("DROP TABLE earlier")

@@ -19,6 +19,9 @@ const (
 	Redefine
 	// RedefineParent also spares RowExclusive. It serves a partitioned table, whose rows lie in other tables.
 	RedefineParent
+	// Remap is Redefine without the conflict with AccessShare, which pg_dump holds. It serves the record of
+	// what senders write to a table, which changes nothing for readers.
+	Remap
 	numModes
 )
 
@@ -26,7 +29,7 @@ const (
 var conflicts = [numModes]uint16{
 	AccessShare:          1<<AccessExclusive | 1<<Redefine | 1<<RedefineParent,
 	RowShare:             1<<Exclusive | 1<<AccessExclusive,
-	RowExclusive:         1<<Share | 1<<ShareRowExclusive | 1<<Exclusive | 1<<AccessExclusive | 1<<Redefine,
+	RowExclusive:         1<<Share | 1<<ShareRowExclusive | 1<<Exclusive | 1<<AccessExclusive | 1<<Redefine | 1<<Remap,
 	ShareUpdateExclusive: ^uint16(1<<AccessShare | 1<<RowShare | 1<<RowExclusive),
 	Share:                ^uint16(1<<AccessShare | 1<<RowShare | 1<<Share),
 	ShareRowExclusive:    ^uint16(1<<AccessShare | 1<<RowShare),
@@ -34,6 +37,7 @@ var conflicts = [numModes]uint16{
 	AccessExclusive:      ^uint16(0),
 	Redefine:             ^uint16(1 << RowShare),
 	RedefineParent:       ^uint16(1<<RowShare | 1<<RowExclusive),
+	Remap:                ^uint16(1<<AccessShare | 1<<RowShare),
 }
 
 // conflicts reports whether two holders cannot have m and o at the same time.

@@ -13,6 +13,6 @@ func TestModesOfChanges(t *testing.T) {
 			require.Equal(t, m.conflicts(o), o.conflicts(m), "%d, %d", m, o)
 			require.True(t, !m.AllowsChange() || !o.AllowsChange() || m.conflicts(o), "%d, %d", m, o)
 		}
-		require.Equal(t, m.AllowsChange(), m.covers(RedefineParent), "%d", m)
+		require.Equal(t, m.AllowsChange(), m.covers(RedefineParent) || m == Remap, "%d", m)
 	}
 }

@@ -41,12 +41,13 @@ func Measure(fields []Field, b *vector.Batch) (hasChanged bool, _ error) {
 			continue
 		}
 		if f.Digits == nil {
-			f.Digits = &Digits{}
+			f.Digits, f.isMeasured = &Digits{}, true
 		}
-		before := f.decimalType()
+		before, wasExact := f.decimalType(), !f.needsExactText()
 		if v.Form == vector.Scaled && b.Len > 0 { // the extremes have the most digits
 			f.Digits.Add(decimal.AppendInt64(text, slices.Min(v.I64[:b.Len]), int(v.Exp)))
 			f.Digits.Add(decimal.AppendInt64(text, slices.Max(v.I64[:b.Len]), int(v.Exp)))
+			f.Digits.hasTrailingZero = f.Digits.hasTrailingZero || v.Exp > 0 && slices.ContainsFunc(v.I64[:b.Len], func(n int64) bool { return n%10 == 0 })
 		}
 		for row := 0; row < b.Len && v.Form != vector.Scaled; row++ {
 			if v.IsNull(row) {
@@ -60,7 +61,7 @@ func Measure(fields []Field, b *vector.Batch) (hasChanged bool, _ error) {
 			f.Digits.Add(text)
 		}
 		f.isApproximate = f.decimalType() == decimalType{}
-		hasChanged = hasChanged || f.decimalType() != before
+		hasChanged = hasChanged || f.decimalType() != before || wasExact && f.needsExactText()
 	}
 	return hasChanged, nil
 }

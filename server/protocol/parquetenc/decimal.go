@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math/bits"
 
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/parquet-go/parquet-go"
@@ -25,7 +26,13 @@ type Digits struct {
 	whole, scale int
 	// hasNonFinite says that a value is NaN or infinite.
 	hasNonFinite bool
+	// scales has a bit for the scale of each value. hasTrailingZero says that one has a 0 last behind its point.
+	scales          uint64
+	hasTrailingZero bool
 }
+
+// losesZeros reports whether decimals of one scale would hide which trailing zeros the values have had.
+func (d *Digits) losesZeros() bool { return d.hasTrailingZero && bits.OnesCount64(d.scales) > 1 }
 
 // Add measures a value in its text form.
 func (d *Digits) Add(text []byte) {
@@ -35,6 +42,7 @@ func (d *Digits) Add(text []byte) {
 		return
 	}
 	d.whole, d.scale = max(d.whole, len(whole)), max(d.scale, len(fraction))
+	d.scales, d.hasTrailingZero = d.scales|1<<len(fraction), d.hasTrailingZero || bytes.HasSuffix(fraction, []byte{'0'})
 }
 
 // decimalType is the precision and the scale of a column. The zero value stands for text.

@@ -12,5 +12,5 @@
 //
 // The files of an archive are read together, and one with text would turn the column of all into text. So after
 // [Measure], such a column has doubles, and a timestamp beyond Parquet's range becomes the latest one. A further
-// column then has the exact texts; see [ExactKey].
+// column then has the exact texts; see [ExactKey]. So it does if decimals of several scales have trailing zeros.
 package parquetenc

@@ -56,6 +56,12 @@ type Field struct {
 	AsDeltas bool
 	// isApproximate says that Measure has met a value which the column's Parquet type cannot hold.
 	isApproximate bool
+	isMeasured    bool
+}
+
+// needsExactText reports whether Measure has found that the column alone would not give all values back.
+func (f *Field) needsExactText() bool {
+	return f.isApproximate || f.isMeasured && f.Digits.losesZeros()
 }
 
 // encoder converts the values of a column from the wire protocol.
@@ -143,7 +149,7 @@ func (w *Writer) setFields(fields []Field) (sources []int) {
 		sources = append(sources, i)
 	}
 	for i, f := range fields {
-		if !f.isApproximate {
+		if !f.needsExactText() {
 			continue
 		}
 		name := f.Name + "_exact"

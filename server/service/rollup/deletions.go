@@ -18,7 +18,7 @@ type Deletions struct {
 
 // Deleting describes the statement that deletes a row.
 type Deleting struct {
-	Choice     bound.Choice
+	bound.Deleting
 	ReadsClock bool
 }
 
@@ -34,6 +34,8 @@ type deletedSlice struct {
 	times [bound.ByAge + 1]span
 	// readsClock says that a statement has chosen some by their time, and has read the present.
 	readsClock bool
+	// ignoresValues says that a statement has chosen some without bound.Deleting.TestsValue.
+	ignoresValues bool
 }
 
 // IsEmpty reports whether no row has been deleted.
@@ -63,6 +65,7 @@ func (d *Deletions) Add(t *schema.Table, first, last int64, how Deleting) {
 		}
 	}
 	s.rows++
+	s.ignoresValues = s.ignoresValues || !how.TestsValue
 	s.readsClock = s.readsClock || how.ReadsClock && how.Choice >= bound.ByTime
 	d.slices[key] = s
 }

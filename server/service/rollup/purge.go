@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -43,8 +44,8 @@ type purge struct {
 	Writer
 	*gate
 	deleted deletedSlices
-	// now is the present, in the µs by which slices count.
-	now int64
+	// now is the present at the latest, and certain at the earliest. Both are in the µs by which slices count.
+	now, certain int64
 }
 
 // counting is a continuous aggregate that has counted a deleted row in a bucket that is not frozen.
@@ -65,6 +66,11 @@ func (p *purge) keepHistory(ctx context.Context) (kept []*schema.Object, err err
 	if p.now, err = s.presentByRows(ctx, p.source); err != nil {
 		return nil, err
 	}
+	certain, err := s.RetentionTime(ctx, p.source, s.Clock())
+	if err != nil {
+		return nil, err
+	}
+	p.certain = instantOf(p.source, p.source.Present(certain).UnixMicro())
 	live, oldest, err := p.findCounting(ctx)
 	if err != nil {
 		return nil, err
@@ -130,10 +136,14 @@ func (p *purge) findCounting(ctx context.Context) (live []counting, oldest spans
 // dropFor returns what r has to freeze, or nil. It fails if freezing would not keep the history of r right.
 func (p *purge) dropFor(ctx context.Context, r counting, oldest spans) (*drop, error) {
 	var times, aged spans
-	if until := r.limit.settledUntil(p.Service.present(p.source)); until != math.MinInt64 {
+	if until := r.limit.settledUntil(p.certain); until != math.MinInt64 {
 		times = p.deleted.times(bound.ByOtherColumns).intersect(spans{}.union(timesOf(p.source, math.MinInt64, until)))
 	}
-	if len(r.levels) == 1 { // the levels above read this one
+	isCorrection, err := p.removesOutliers(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if len(r.levels) == 1 && !isCorrection { // the levels above read this one
 		// With a refresh policy, the user has said from when on the buckets follow the table.
 		if r.rows.Policy(schema.JobRefreshPolicy) == nil {
 			aged = p.deleted.times(bound.ByAge)
@@ -164,9 +174,18 @@ func (p *purge) dropFor(ctx context.Context, r counting, oldest spans) (*drop, e
 	return &drop{table: p.source, times: times, past: timesUntil(p.source, p.now)}, nil
 }
 
+// removesOutliers reports whether all rows were chosen by their values, and most rows of their buckets stay.
+func (p *purge) removesOutliers(ctx context.Context, r counting) (bool, error) {
+	if slices.ContainsFunc(p.deleted, func(s deletedSlice) bool { return s.ignoresValues }) {
+		return false, nil
+	}
+	before, after, err := p.compare(ctx, "count(*)", r.buckets.covering(p.deleted.times(bound.ByOtherColumns).minus(r.frozen).hull()))
+	return 2*after.I >= before.I, err
+}
+
 // oldestTimes returns the times of the rows that a choice has taken, if those were the table's oldest rows and later
 // ones are left. A few such rows may still be a correction, so they must make up a whole bucket of r, follow frozen
-// buckets, or have been chosen by the clock.
+// buckets, have been chosen by the clock, or continue a long series of such deletions.
 func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans, choice bound.Choice) (spans, error) {
 	chosen := p.deleted.times(choice).minus(frozen)
 	deleted := chosen.hull()
@@ -180,8 +199,14 @@ func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans, choice
 		live.from = history.hull().to + 1
 	}
 	before, after, err := p.compare(ctx, "min("+timeColumn(p.source)+")", live)
-	if err != nil || before.Null || after.Null || after.I <= before.I {
+	if err != nil {
 		return nil, err
+	}
+	if p.Service.erosions.note(p.source.ID, before.I, !before.Null && !after.Null && deleted.to <= r.buckets.last(before.I)) {
+		return chosen, nil
+	}
+	if before.Null || after.Null || after.I <= before.I {
+		return nil, nil
 	}
 	// The rows of one moment are rather a mistake, such as those of an unset clock.
 	isWholeBucket := after.I > r.buckets.last(before.I) && deleted.from < deleted.to

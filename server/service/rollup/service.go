@@ -60,6 +60,7 @@ type Service struct {
 	Statistics func(*schema.Table) *estimate.Statistics
 
 	gates    atomic.Pointer[gates]
+	erosions erosions
 	analyses cache[schema.ObjectID, analysis]
 	patches  cache[patchKey, patch]
 	// pieceWidths limits the time range of one transaction, in the units of the time column (width.go).

@@ -1,5 +1,6 @@
 // Package slicearchive writes the rows of slices to a directory or a bucket as Parquet, before retention
 // or drop_chunks removes them. It is the cleanup.Archiver of a node. Package shelf describes the files.
+// It also reads them for read_parquet (read.go).
 //
 // # Each row exactly once
 //

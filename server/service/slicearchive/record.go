@@ -139,6 +139,9 @@ func (r *record) isFinal(id string) bool {
 // path returns the folder as a user writes it.
 func (r *record) path() string { return strings.TrimRight(r.Place, "/") + "/" + r.Folder }
 
+// origin returns the shelf.Description.Origin of the files that t writes.
+func (r *record) origin(t *schema.Table) string { return fmt.Sprint(r.Token, "-", t.ID) }
+
 // load returns the records whose tokens begin with a prefix.
 func (s *Service) load(ctx context.Context, prefix string) ([]*record, error) {
 	kvs, _, err := s.Store.List(ctx, recordPrefix+prefix)

@@ -166,6 +166,17 @@ func (s *Service) Files(ctx context.Context, t *schema.Table) ([]shelf.File, err
 		return nil, errArchive(t, err)
 	}
 	defer f.Close()
+	return s.finalFiles(ctx, t, f)
+}
+
+func (s *Service) finalFiles(ctx context.Context, t *schema.Table, f *folder) ([]shelf.File, error) {
+	r := f.record
+	// The rows of a piece leave their table a moment before the piece becomes final.
+	for _, p := range r.Pending {
+		if err := s.Settle(ctx, p.Storage); err != nil {
+			return nil, err
+		}
+	}
 	files, err := shelf.List(ctx, f, r.Folder)
 	if err != nil {
 		return nil, errArchive(t, err)

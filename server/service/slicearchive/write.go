@@ -3,7 +3,6 @@ package slicearchive
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -51,7 +50,7 @@ func (w *fileWriter) describe(t *schema.Table) {
 		w.fields = append(w.fields, parquetenc.Field{Name: c.Name, OID: base.OID(), Type: base.String(), ID: int(c.ID), NotNull: c.NotNull, AsDeltas: true})
 	}
 	d := shelf.Description{
-		Origin: fmt.Sprint(w.folder.Token, "-", t.ID), Snapshot: w.piece.Snapshot,
+		Origin: w.folder.origin(t), Snapshot: w.piece.Snapshot,
 		TimeColumn: t.Time, TimeUnit: t.TimeUnit, Options: map[string]string{},
 	}
 	if t.Columns[t.Time].Type.ID == types.Date {

@@ -15,7 +15,7 @@ var lockModes = map[tablelock.Mode]string{
 	tablelock.AccessShare: "AccessShareLock", tablelock.RowShare: "RowShareLock", tablelock.RowExclusive: "RowExclusiveLock",
 	tablelock.ShareUpdateExclusive: "ShareUpdateExclusiveLock", tablelock.Share: "ShareLock", tablelock.ShareRowExclusive: "ShareRowExclusiveLock",
 	tablelock.Exclusive: "ExclusiveLock", tablelock.AccessExclusive: "AccessExclusiveLock",
-	tablelock.Redefine: "ShareRowExclusiveLock", tablelock.RedefineParent: "ShareUpdateExclusiveLock",
+	tablelock.Redefine: "ShareRowExclusiveLock", tablelock.Remap: "ShareRowExclusiveLock", tablelock.RedefineParent: "ShareUpdateExclusiveLock",
 }
 
 // lockRows are the rows of pg_locks, which every role may read.

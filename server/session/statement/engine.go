@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/protocol/audit"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/service/jobs"
@@ -92,6 +93,8 @@ type Engine struct {
 type Archives interface {
 	Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, warning string, _ error)
 	Prepare(ctx context.Context, t *schema.Table, shards []schema.ShardID) error
+	TableOf(ctx context.Context, folder string) (schema.TableID, error)
+	Scan(n *physical.ArchiveScan) op.Operator
 }
 
 // rows estimates the rows of a table from the last report of the leaders.

@@ -42,7 +42,7 @@ func (r *Runner) noteDelete(t *schema.Table, first, last int64) error {
 	}
 	var how rollup.Deleting
 	if p := r.Tx.frame.opened; p != nil {
-		how.Choice = p.Deletes[t.ID]
+		how.Deleting = p.Deletes[t.ID]
 		if r.Tx.examined != p { // once for each statement, and not for each row
 			r.Tx.examined, r.Tx.readsClock = p, readsClock(p.Plan)
 		}

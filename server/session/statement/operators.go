@@ -86,7 +86,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 // Env returns the surroundings of operators that run in t.
 func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.Tx.foreign.Watch, Triggers: r.Tx.triggers}
-	env.Tables, env.ForcesBuckets = r.Engine, r.Vars.Values().ForcesBuckets
+	env.Tables, env.Archives, env.ForcesBuckets = r.Engine, r.Engine.Archives, r.Vars.Values().ForcesBuckets
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := r.Engine; len(e.Cluster.View().Nodes()) > 1 && r.Vars.Values().Off.Use(optimization.Pushdown) {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/physical"
@@ -98,6 +99,13 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 			}
 		}
 	}
+	// The commit of a purge waits for the table's other writers, so two at once would wait for each other.
+	// A consumer that has its rows returned runs beside others, and is rarely a purge.
+	for id, how := range p.Deletes {
+		if t := r.Tx.View().TableByID(id); t != nil && how.Choice == bound.ByAge && len(p.Fields) == 0 && !r.bypass().Deletes {
+			lock(t.Storage(), tablelock.ShareUpdateExclusive)
+		}
+	}
 	for _, x := range p.targets {
 		if x.pruned == nil {
 			lock(x.storage, x.mode)
@@ -131,6 +139,9 @@ func changeMode(stmt ast.Stmt) tablelock.Mode {
 			return tablelock.Redefine
 		}
 	case *ast.Alter:
+		if stmt.Kind == "TABLE" && len(stmt.Actions) == 1 && setsOnlyMapping(stmt.Actions[0]) {
+			return tablelock.Remap
+		}
 		if stmt.Kind == "TABLE" && !slices.ContainsFunc(stmt.Actions, waitsForRowLocks) {
 			return tablelock.Redefine
 		}
@@ -145,6 +156,13 @@ func modeFor(t *schema.Table, m tablelock.Mode) tablelock.Mode {
 		return tablelock.RedefineParent
 	}
 	return m
+}
+
+// setsOnlyMapping reports whether an action only sets the options that make up a schema.Mapping.
+func setsOnlyMapping(a ast.AlterAction) bool {
+	return a.Kind == "SET" && len(a.Options) > 0 && !slices.ContainsFunc(a.Options, func(o ast.Option) bool {
+		return !slices.Contains([]string{"influx_database", "measurement", "point_time", "tag_columns", "field_columns"}, o.Name)
+	})
 }
 
 func waitsForRowLocks(a ast.AlterAction) bool {

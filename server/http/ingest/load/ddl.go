@@ -143,7 +143,7 @@ func (l *loader) changeTables(ctx context.Context, plans []*plan) error {
 	isLocked := map[schema.TableID]bool{}
 	for _, p := range plans {
 		if len(p.records) > 0 {
-			if err := l.execAsOwner(ctx, p.target, "LOCK TABLE "+l.qualified(p.Name)); err != nil {
+			if err := l.execAsOwner(ctx, p.target, "LOCK TABLE "+l.qualified(p.Name)+" IN SHARE ROW EXCLUSIVE MODE"); err != nil {
 				return err
 			}
 			isLocked[p.target.ID] = true

@@ -39,6 +39,9 @@ func (p *plan) keyChecker(b *point.Batch) func(point.Point) error {
 	var checks []func(point.Point) error
 	for _, ordinal := range p.key {
 		c, sent := &p.target.Columns[ordinal], int32(p.sentColumn(ordinal))
+		if ordinal == p.time && p.zone != nil {
+			checks = append(checks, p.checkRepeatedHour)
+		}
 		if precision := c.Type.Mod; ordinal == p.time && precision >= 0 && precision < 6 {
 			unit := int64(math.Pow10(6 - int(precision)))
 			rounded := fmt.Errorf("the column %q would round the point's time, and so merge points; send whole units of %v", c.Name, time.Duration(unit)*time.Microsecond)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/point"
@@ -44,6 +43,8 @@ type plan struct {
 	// index by which a point finds its row, and is empty if points are appended.
 	time int
 	key  []int
+	// zone, unless nil, is the zone whose wall clock the time column holds.
+	zone *time.Location
 	// isNullDistinct says that the key finds no row by a NULL.
 	isNullDistinct bool
 	// isTimeInferred says that the mapping should record time; see chooseTime.
@@ -124,7 +125,7 @@ func (p *plan) match(b *point.Batch, target *schema.Table, mayFold bool) {
 		}
 		if err == nil && p.checkTime != nil && target != nil && p.time == target.Time {
 			micros, _ := splitTime(pt.Time)
-			err = p.checkTime(micros - vector.EpochUnixMicro)
+			err = p.checkTime(p.storedTime(micros))
 		}
 		if err == nil && checkKey != nil {
 			err = checkKey(pt)
@@ -157,13 +158,8 @@ func (p *plan) chooseKey() (err error) {
 	if p.time, p.isTimeInferred, err = p.chooseTime(); err != nil {
 		return err
 	}
-	// Points are stored in UTC. The retention of a zone that is ahead would take them for hours older than they are.
-	isAhead := func(month time.Month) bool {
-		at := time.Date(2025, month, 1, 0, 0, 0, 0, time.UTC)
-		return t.Present(at).After(at)
-	}
-	if p.time == t.Time && t.Zone != "" && (isAhead(time.January) || isAhead(time.July)) {
-		return fmt.Errorf("points have their time in UTC, but %q is read in %s; use the type timestamptz, or time_zone = 'UTC'", t.Columns[p.time].Name, t.Zone)
+	if p.zone = nil; t.Zone != "" && t.Columns[p.time].IsLocal() {
+		p.zone, _ = schema.LoadZone(t.Zone)
 	}
 	if p.key, p.isNullDistinct = t.PrimaryKey(), true; !slices.Contains(p.key, p.time) {
 		p.key = nil

@@ -5,14 +5,19 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/point"
 )
 
-var errSameMicrosecond = errors.New("another point of the series is in the same microsecond; add time_ns to the table's key")
+var (
+	errSameMicrosecond = errors.New("another point of the series is in the same microsecond; add time_ns to the table's key")
+	errRepeatedHour    = errors.New("the table's time_zone shows this hour twice, which would merge points; use the type timestamptz")
+)
 
 // splitTime splits nanoseconds into microseconds and a remainder that is never negative.
 func splitTime(nanoseconds int64) (micros, rest int64) {
@@ -21,6 +26,25 @@ func splitTime(nanoseconds int64) (micros, rest int64) {
 		return micros - 1, rest + 1000
 	}
 	return micros, rest
+}
+
+// storedTime returns the value of the time column for µs since 1970.
+func (p *plan) storedTime(micros int64) int64 {
+	if p.zone != nil {
+		_, offset := time.UnixMicro(micros).In(p.zone).Zone()
+		micros += int64(offset) * 1e6
+	}
+	return micros - vector.EpochUnixMicro
+}
+
+// checkRepeatedHour refuses a point in the first pass of an hour that the table's zone shows twice. It would
+// have the key of a point in the second pass, which is what such a reading stands for.
+func (p *plan) checkRepeatedHour(pt point.Point) error {
+	micros, _ := splitTime(pt.Time)
+	if schema.WallClock(time.UnixMicro(micros), p.zone).UnixMicro()-vector.EpochUnixMicro != p.storedTime(micros) {
+		return errRepeatedHour
+	}
+	return nil
 }
 
 // arrange chooses the columns to write and groups the accepted points into rows, in key order. The
@@ -138,7 +162,7 @@ func (e *rowEncoder) encode(b *point.Batch, r rowRange) []*vector.Vector {
 		for i := range r.builtin {
 			switch c := &r.builtin[i]; {
 			case c.ordinal == r.time:
-				e.vectors[i].I64[at] = micros - vector.EpochUnixMicro
+				e.vectors[i].I64[at] = r.storedTime(micros)
 			case c.name == point.SeriesColumn:
 				e.vectors[i].I64[at] = r.Series[last.Series].ID
 			default:

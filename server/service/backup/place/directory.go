@@ -67,7 +67,8 @@ func syncFolder(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-func (d directory) Get(ctx context.Context, name string, limit int64) (data []byte, err error) {
+// open opens a file for reading.
+func (d directory) open(ctx context.Context, name string) (*os.File, error) {
 	path, err := d.path(name)
 	if err := errors.Join(err, ctx.Err()); err != nil {
 		return nil, err
@@ -79,12 +80,26 @@ func (d directory) Get(ctx context.Context, name string, limit int64) (data []by
 	if !info.Mode().IsRegular() { // opening a named pipe would block
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	f, err := os.Open(path)
+	return os.Open(path)
+}
+
+func (d directory) GetRange(ctx context.Context, name string, offset int64, data []byte) error {
+	f, err := d.open(ctx, name)
+	if err != nil {
+		return err
+	}
+	_, err = f.ReadAt(data, offset)
+	return errors.Join(err, f.Close())
+}
+
+func (d directory) Get(ctx context.Context, name string, limit int64) (data []byte, err error) {
+	f, err := d.open(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if info, err = f.Stat(); err != nil { // the file may have been replaced meanwhile
+	info, err := f.Stat()
+	if err != nil {
 		return nil, err
 	}
 	return readAll(f, name, info.Size(), limit)

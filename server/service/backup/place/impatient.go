@@ -50,6 +50,16 @@ func (p impatient) Get(ctx context.Context, name string, limit int64) ([]byte, e
 	return await(ctx, func() ([]byte, error) { return p.Place.Get(ctx, name, limit) })
 }
 
+// GetRange reads into memory of its own, because a call that hangs may still write there after it was given up.
+func (p impatient) GetRange(ctx context.Context, name string, offset int64, data []byte) error {
+	own := make([]byte, len(data))
+	err := awaitChange(ctx, func() error { return p.Place.GetRange(ctx, name, offset, own) })
+	if err == nil {
+		copy(data, own)
+	}
+	return err
+}
+
 func (p impatient) List(ctx context.Context, folder string) (map[string]Info, error) {
 	return await(ctx, func() (map[string]Info, error) { return p.Place.List(ctx, folder) })
 }

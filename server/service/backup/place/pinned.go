@@ -56,6 +56,10 @@ func (p *pinned) Get(ctx context.Context, name string, limit int64) (data []byte
 	return data, err
 }
 
+func (p *pinned) GetRange(ctx context.Context, name string, offset int64, data []byte) error {
+	return p.guard(func() error { return p.directory.GetRange(ctx, name, offset, data) })
+}
+
 func (p *pinned) List(ctx context.Context, folder string) (files map[string]Info, err error) {
 	err = p.guard(func() error {
 		files, err = p.directory.List(ctx, folder)

@@ -18,6 +18,8 @@ type Place interface {
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns a file of at most limit bytes. For a missing file the error is fs.ErrNotExist.
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
+	// GetRange fills data with the bytes of a file that begin at an offset.
+	GetRange(ctx context.Context, name string, offset int64, data []byte) error
 	// List returns the files in a folder, by their names without the folder.
 	List(ctx context.Context, folder string) (map[string]Info, error)
 	// Delete removes a file if it exists, and returns when that is durable.

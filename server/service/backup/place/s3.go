@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
@@ -155,6 +156,22 @@ func (b *bucket) getOnce(ctx context.Context, name string, limit int64) (data []
 	}
 	defer func() { err = errors.Join(err, body.Close()) }()
 	return readAll(body, name, info.Size, limit)
+}
+
+func (b *bucket) GetRange(ctx context.Context, name string, offset int64, data []byte) error {
+	var options minio.GetObjectOptions
+	if err := errors.Join(checkName(name), options.SetRange(offset, offset+int64(len(data))-1)); err != nil {
+		return err
+	}
+	_, err := transfer(ctx, b, func() (int, error) {
+		body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, options)
+		if err != nil {
+			return 0, b.describe(name, err)
+		}
+		n, err := io.ReadFull(body, data)
+		return n, errors.Join(err, body.Close())
+	})
+	return err
 }
 
 // List continues a listing that fails after its last key, and is patient anew whenever it has made progress.

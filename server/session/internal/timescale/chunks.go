@@ -170,13 +170,17 @@ func chunkBound(q *op.Context, t *schema.Table, arg expr.Const) (_ int64, err er
 		arg.T = column
 	}
 	integers, given := t.TimeUnit != 0, arg.T.ID
-	us, zone := arg.Value.I, value.NewZoneMemo(q.Values.Zone)
+	location := q.Values.Zone
+	if t.Zone != "" && t.Columns[t.Time].IsLocal() {
+		location, _ = schema.LoadZone(t.Zone)
+	}
+	us, zone := arg.Value.I, value.NewZoneMemo(location)
 	switch {
 	case integers && (given == types.Int2 || given == types.Int4 || given == types.Int8):
 		return t.IntegerTime(us), nil
 	case given == types.Interval && !t.UnitUnknown:
 		now := q.Now.UnixMicro() - vector.EpochUnixMicro
-		if us, err = datetime.Ago(now, vector.IntervalOf(arg.Value.W), q.Values.Zone); err != nil {
+		if us, err = datetime.Ago(now, vector.IntervalOf(arg.Value.W), location); err != nil {
 			return 0, err
 		}
 		if integers {

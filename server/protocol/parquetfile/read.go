@@ -13,9 +13,9 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/parquetenc"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 // Magic starts and ends a Parquet file.
@@ -74,9 +74,12 @@ func recoverDamage(err *error) {
 }
 
 // Open reads the schema of a file.
-func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
+func Open(in io.ReaderAt, size int64) (*Reader, error) { return OpenBuffered(in, size, 32<<10) }
+
+// OpenBuffered is Open for a reader that fetches so many bytes of a column at once.
+func OpenBuffered(in io.ReaderAt, size int64, bufferBytes int) (_ *Reader, err error) {
 	defer recoverDamage(&err)
-	file, err := parquet.OpenFile(in, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(32<<10))
+	file, err := parquet.OpenFile(in, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(bufferBytes))
 	if err != nil {
 		return nil, fmt.Errorf("the Parquet file is damaged or incomplete: %w", err)
 	}
@@ -99,7 +102,7 @@ func Open(in io.ReaderAt, size int64) (_ *Reader, err error) {
 			column.Type = cmp.Or(builtinType(sqlTypes[c.Name()]), column.Type)
 		}
 		if _, isDecimal := logicalType(c.Type()).(*format.DecimalType); isDecimal && slices.Contains(padded, c.Name()) {
-			n.leaf = n.leaf.withoutTrailingZeros()
+			n.leaf, n.isPadded = n.leaf.withoutTrailingZeros(), true
 		}
 		r.nodes, r.columns = append(r.nodes, n), append(r.columns, column)
 	}
@@ -138,6 +141,8 @@ type node struct {
 	first, end    int
 	isList, isMap bool
 	lastInteger   int64
+	// isPadded says that the writer has given some decimals trailing zeros.
+	isPadded bool
 }
 
 func (n *node) isNested() bool { return !n.column.Leaf() || n.column.Repeated() }

@@ -17,8 +17,8 @@ import (
 	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/server/protocol/parquetenc"
+	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 type point struct {

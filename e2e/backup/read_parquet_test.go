@@ -1,0 +1,100 @@
+package backup
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/internal/gotest"
+)
+
+// TestReadParquet queries archives in place. Each part has a table of its own on one server.
+func TestReadParquet(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	dsn := startNode(t)
+	// run passes a part the call that reads the archive of a new table cpu, and the folder of its files.
+	run := func(name string, part func(t *testing.T, archived, folder string)) {
+		t.Run(name, func(t *testing.T) {
+			psql(t, dsn, "DROP TABLE IF EXISTS cpu CASCADE", createCPU)
+			folder := psql(t, dsn, archiveTo("cpu", t.TempDir()))
+			part(t, "read_parquet('"+folder+"/*.parquet', union_by_name => true)", folder)
+		})
+	}
+	expect := func(t *testing.T, want string, sql ...string) {
+		t.Helper()
+		require.Equal(t, want, psql(t, dsn, sql...), sql)
+	}
+	run("each row once", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, "CREATE VIEW everything AS SELECT * FROM cpu UNION ALL SELECT * FROM "+archived)
+		expect(t, "0", "SELECT count(*) FROM "+archived)
+		// The files of a drop that is rolled back stay for a while, but so do their rows.
+		psql(t, dsn, dropBefore(3), dropBefore(5), "BEGIN; "+dropBefore(9)+"; ROLLBACK")
+		expect(t, "96|4560", "SELECT count(*), sum(n) FROM "+archived)
+		expect(t, "240|28680", "SELECT count(*), sum(n) FROM everything")
+		expect(t, "47\n48", "SELECT a.m FROM "+archived+" a (t, m) JOIN (VALUES (47), (48), (99)) v (m) USING (m) ORDER BY 1")
+		expect(t, "1\n25", "SELECT (SELECT count(*) FROM "+archived+" WHERE ts <= at) FROM unnest('{2020-01-01Z, 2020-01-02Z}'::timestamptz[]) at")
+		refuses(t, dsn, "depend", "DROP TABLE cpu")
+	})
+	run("changed columns", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, "ALTER TABLE cpu ADD note text DEFAULT 'secret'", dropBefore(2),
+			"ALTER TABLE cpu DROP note", "ALTER TABLE cpu ADD note text NOT NULL DEFAULT 'new'", "ALTER TABLE cpu ALTER n TYPE numeric", dropBefore(3),
+			"ALTER TABLE cpu RENAME n TO m", "ALTER TABLE cpu RENAME TO other")
+		expect(t, "|276\nnew|852", "SELECT note, sum(m) FROM "+archived+" GROUP BY 1 ORDER BY 2")
+		expect(t, "24", "SELECT count(*) FROM "+archived+" WHERE note IS NULL")
+		psql(t, dsn, "ALTER TABLE other RENAME TO cpu", "ALTER TABLE cpu ALTER note DROP DEFAULT, ALTER note TYPE int USING 1")
+		refuses(t, dsn, `column "note": a value does not fit the column's present type (SQLSTATE 42804)`, "SELECT note FROM "+archived)
+	})
+	run("pages with NULLs", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, "ALTER TABLE cpu ADD s text, ADD b bool, ADD d numeric(9, 2), ADD z numeric",
+			`INSERT INTO cpu SELECT '2020-01-01 00:00+00'::timestamptz + i * interval '1 s', CASE WHEN i < 20000 OR i % 3 = 0 THEN i END,
+				CASE WHEN i % 5000 > 0 THEN repeat('x', i % 50) END, nullif(i % 3, 0) = 1, nullif(i % 7, 0) / -4.0, round(i % 11, i % 3) FROM generate_series(1, 50000) i`)
+		const digest = "SELECT count(*), md5(string_agg(r::text, '' ORDER BY r::text)) FROM "
+		want := psql(t, dsn, digest+"cpu r")
+		psql(t, dsn, dropBefore(31))
+		expect(t, want, digest+archived+" r")
+	})
+	run("privileges and policies", func(t *testing.T, archived, _ string) {
+		const as = "SET ROLE reader; "
+		psql(t, dsn, "CREATE ROLE reader", dropBefore(3))
+		refuses(t, dsn, "permission denied for table cpu", as+"SELECT count(*) FROM "+archived)
+		psql(t, dsn, "GRANT SELECT (n) ON cpu TO reader")
+		refuses(t, dsn, "permission denied for table cpu", as+"SELECT n FROM "+archived+" WHERE ts < now()")
+		refuses(t, dsn, "permission denied for table cpu", as+"SELECT a FROM "+archived+" a")
+		expect(t, "48", as+"SELECT count(n) FROM "+archived)
+		psql(t, dsn, "ALTER TABLE cpu ENABLE ROW LEVEL SECURITY")
+		expect(t, "0", as+"SELECT count(n) FROM "+archived)
+		psql(t, dsn, "CREATE POLICY late ON cpu USING (cpu.ts >= '2020-01-02 00:00+00' AND n % 2 = 1)")
+		// A hidden row would fail the division.
+		expect(t, "12|25", as+"SELECT count(*), min(n) FROM "+archived+" WHERE 100 / (n - 24) + 100 / (n - 23) > 0")
+		refuses(t, dsn, "row-level security", as+"SET row_security = off; SELECT n FROM "+archived)
+	})
+	run("nothing but archives", func(t *testing.T, archived, folder string) {
+		psql(t, dsn, dropBefore(3))
+		refuses(t, dsn, "SQLSTATE", "SELECT * FROM read_parquet('"+folder+"/../fasti.public.cpu/*.parquet')")
+		for _, path := range []string{parquetFiles(t, folder)[0], t.TempDir() + "/fasti.public.cpu/*.parquet"} {
+			refuses(t, dsn, "42P01", "SELECT * FROM read_parquet('"+path+"')")
+		}
+		// The name alone gives a table no right to a folder.
+		psql(t, dsn, "DROP TABLE cpu", createCPU)
+		refuses(t, dsn, "42P01", "SELECT * FROM "+archived)
+		refuses(t, dsn, "0A000", "SELECT * FROM read_parquet(current_user)")
+	})
+	run("only the needed files and columns", func(t *testing.T, archived, folder string) {
+		psql(t, dsn, dropBefore(2), dropBefore(3))
+		first := parquetFiles(t, folder)[0]
+		data, err := os.ReadFile(first)
+		require.NoError(t, err)
+		data[40] ^= 0xff // in the page of the first column
+		require.NoError(t, os.WriteFile(first, data, 0o600))
+		refuses(t, dsn, "XX001", "SELECT max(ts) FROM "+archived)
+		expect(t, "1128", "SELECT sum(n) FROM "+archived)
+		require.NoError(t, os.Truncate(first, 100))
+		refuses(t, dsn, "XX001", "SELECT sum(n) FROM "+archived)
+		expect(t, "852", "SELECT sum(n) FROM "+archived+" WHERE ts >= '2020-01-02 00:00+00'")
+		require.NoError(t, os.RemoveAll(folder+"/../archives"))
+		refuses(t, dsn, "mount its storage", "SELECT sum(n) FROM "+archived)
+	})
+}

@@ -1,0 +1,88 @@
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+)
+
+// This file binds read_parquet. A call reads the table that owns the archive, as far as columns, privileges and
+// policies are concerned, so the planner opens no file.
+
+const readParquet = "read_parquet"
+
+// readsArchive reports whether t calls read_parquet. A user's function of that name takes precedence.
+func (b *Binder) readsArchive(t *ast.FuncRef) bool {
+	name := t.Funcs[0].Name.Parts
+	return len(t.Funcs) == 1 && len(name) == 1 && name[0] == readParquet && b.View() != nil &&
+		!slices.ContainsFunc(b.View().Objects(schema.FunctionObject), func(o *schema.Object) bool { return o.Name == readParquet })
+}
+
+// archiveFolder checks the arguments of read_parquet, and returns the folder that they name.
+func archiveFolder(t *ast.FuncRef) (string, error) {
+	call, path := t.Funcs[0], ""
+	for i, arg := range call.Args {
+		x := arg.Expr
+		if cast, ok := x.(*ast.Cast); ok {
+			x = cast.X
+		}
+		switch literal, _ := x.(*ast.Const); {
+		case i == 0 && arg.Name == "" && literal != nil && literal.Kind == ast.String:
+			path = literal.Raw
+		case i == 0 || arg.Name != "union_by_name" || literal == nil: // the files are always united
+			return "", sqlerr.NotSupported("read_parquet with other arguments than a literal path and union_by_name").At(t.Pos)
+		}
+	}
+	if t.Ordinality || len(t.ColDefs) > 0 || t.FuncDefs != nil {
+		return "", sqlerr.NotSupported("read_parquet with ORDINALITY or a column definition list").At(t.Pos)
+	}
+	return strings.TrimSuffix(path, "/*.parquet"), nil
+}
+
+// archivedTable returns the table whose archive a folder is.
+func (b *Binder) archivedTable(folder string) (*schema.Table, error) {
+	if archives, ok := b.Options.Catalog.(resolve.Archives); ok {
+		if t, err := archives.ArchivedTable(folder); t != nil || err != nil {
+			return t, err
+		}
+	}
+	return nil, sqlerr.New(sqlerr.UndefinedTable, "\"%s\" is not the archive of a table in this database", folder).
+		WithHint("Write 'FOLDER/*.parquet' with a folder from fasti.archives. fasti restore reads the archives of dropped tables, and fasti import other files.")
+}
+
+func (b *Binder) archiveRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, error) {
+	folder, err := archiveFolder(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	owner, err := b.archivedTable(folder)
+	if err == nil {
+		err = b.CheckSchemaUsage(ast.Name{Parts: []string{owner.Namespace, owner.Name}})
+	}
+	if err != nil {
+		return nil, nil, resolve.WithPosition(err, t.Pos)
+	}
+	alias := t.Alias.Name
+	if alias == "" {
+		alias = readParquet
+	}
+	s := b.scan(logical.ArchiveOf(owner, folder), true, alias, false)
+	s.Ordinals, s.Out = s.Ordinals[:len(owner.Columns)], s.Out[:len(owner.Columns)] // a file has no system columns
+	it := resultItem(readParquet, s.Out)
+	it.of(b.RequireTable(owner, false, schema.Select), owner.Columns)
+	if b.viewing.records() { // the view depends on the columns that it reads
+		b.viewing.scans = append(b.viewing.scans, s)
+	}
+	b.naming.noteFunctionInFrom(t, nil, logical.SetCall{})
+	if err := it.rename(t.Alias, "function", t.Pos); err != nil {
+		return nil, nil, err
+	}
+	sc.entries = append(sc.entries, it)
+	visible, err := b.visibleRows(s, schema.Select)
+	return visible, []*item{it}, err
+}

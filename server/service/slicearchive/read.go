@@ -1,0 +1,272 @@
+package slicearchive
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/scan"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
+	"github.com/dejaq/fasti/server/protocol/parquetfile"
+	"github.com/dejaq/fasti/server/service/slicearchive/shelf"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// This file runs read_parquet. It opens no path that a statement names, but only the folder in a table's record.
+
+const (
+	// A reader decodes up to roundBatches batches of about batchBytes while the other readers do the same.
+	roundBatches, batchBytes = 16, 256 << 10
+	// bufferBytes is what a reader fetches ahead, for all its columns together.
+	bufferBytes = 4 << 20
+	// readerBytes is the memory that a reader usually needs.
+	readerBytes = bufferBytes + 2*roundBatches*batchBytes
+
+	undefinedFile = "58P01"
+)
+
+// TableOf returns the table that has archived its rows in a folder, or 0.
+func (s *Service) TableOf(ctx context.Context, folder string) (schema.TableID, error) {
+	records, err := s.loadOwn(ctx)
+	if i := slices.IndexFunc(records, func(r *record) bool { return r.path() == folder }); i >= 0 {
+		return records[i].Table, err
+	}
+	return 0, err
+}
+
+// Scan returns the operator of a plan node.
+func (s *Service) Scan(n *physical.ArchiveScan) op.Operator { return &archiveScan{service: s, node: n} }
+
+// archiveScan reads several files at once, in rounds. No goroutine outlives a call of Next.
+type archiveScan struct {
+	service *Service
+	node    *physical.ArchiveScan
+
+	q      *op.Context
+	memory *op.Account
+	folder *folder
+	// first and last bound the wanted values of the time column.
+	first, last int64
+	// files have not been begun, and ready has the batches of the last round that Next has not returned.
+	files   []shelf.File
+	readers []*fileReader
+	ready   []*vector.Batch
+}
+
+// Open lists the files that may have wanted times.
+func (a *archiveScan) Open(q *op.Context) error {
+	s, t := a.service, a.node.Table
+	*a = archiveScan{service: s, node: a.node, q: q, memory: q.Memory.Child("Archive Scan"), first: math.MinInt64, last: math.MaxInt64}
+	records, err := s.loadOwn(q.Go)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(records, func(r *record) bool { return r.Table == t.ID && r.path() == a.node.Folder })
+	if i < 0 {
+		return errArchive(t, unclaimed)
+	}
+	if a.folder, err = open(q.Go, records[i]); err != nil {
+		return errArchive(t, err)
+	}
+	if a.files, err = s.finalFiles(q.Go, t, a.folder); err != nil {
+		return err
+	}
+	a.restrictTimes()
+	for range min(int64(q.Workers), max(q.OperatorMemory()/readerBytes, 1)) {
+		a.readers = append(a.readers, &fileReader{archiveScan: a})
+	}
+	return nil
+}
+
+// restrictTimes evaluates the bounds of the time column, and drops the files whose names rule them out.
+func (a *archiveScan) restrictTimes() {
+	t, evaluator := a.node.Table, scan.NewEvaluator(a.q)
+	times, isPossible := span.Between(a.node.Bounds, t.Columns[t.Time].Type, &evaluator)
+	if times.Lo != nil {
+		a.first = times.Lo.Value.I
+	}
+	if times.Hi != nil {
+		a.last = times.Hi.Value.I
+	}
+	if !isPossible {
+		a.files = nil
+	}
+	// The names have instants. The unit of an integer column may have changed since, so only its bounds in the files count.
+	if places := layout.Of(t); t.TimeUnit == 0 {
+		first, last := unixMicros(t, places.Micros(a.first)), unixMicros(t, places.Micros(a.last))
+		if a.last > math.MaxInt64-vector.EpochUnixMicro || times.Hi == nil {
+			last = math.MaxInt64
+		}
+		a.files = slices.DeleteFunc(a.files, func(f shelf.File) bool { return f.Last < first || f.First > last })
+	}
+}
+
+// Next implements op.Operator.
+func (a *archiveScan) Next() (*vector.Batch, error) {
+	for len(a.ready) == 0 {
+		var busy []*fileReader
+		for _, r := range a.readers {
+			if r.file.Name == "" && len(a.files) > 0 {
+				r.file, a.files = a.files[0], a.files[1:]
+			}
+			if r.file.Name != "" {
+				busy = append(busy, r)
+			}
+		}
+		if len(busy) == 0 {
+			return nil, nil
+		}
+		if err := a.q.InParallel(len(busy), func(_, i int) error { return busy[i].explain(busy[i].fill()) }); err != nil {
+			return nil, err
+		}
+		var used int64
+		for _, r := range busy {
+			used += r.buffered
+			for i := range r.filled {
+				a.ready, used = append(a.ready, &r.batches[i].Batch), used+r.batches[i].Memory()
+			}
+		}
+		if err := a.memory.Set(max(used, a.memory.Used())); err != nil {
+			return nil, err
+		}
+	}
+	b := a.ready[0]
+	a.ready = a.ready[1:]
+	return b, a.q.Check()
+}
+
+// Close implements op.Operator.
+func (a *archiveScan) Close() error {
+	for _, r := range a.readers {
+		if r.group != nil {
+			r.group.Close()
+		}
+	}
+	if a.folder != nil {
+		a.folder.Close()
+	}
+	if a.memory != nil {
+		a.memory.Close()
+	}
+	*a = archiveScan{service: a.service, node: a.node}
+	return nil
+}
+
+// fileReader reads one file after another.
+type fileReader struct {
+	*archiveScan
+	// file has no name between two files, and in is nil until its footer has been read.
+	file   shelf.File
+	in     *parquetfile.Reader
+	wanted []parquetfile.Wanted
+	time   parquetfile.Wanted
+	// group is nil between two row groups.
+	group     *parquetfile.Group
+	nextGroup int
+	// failure is the error of the place, which the Parquet library would report as damage.
+	failure error
+
+	batches  [roundBatches]parquetfile.Batch
+	filled   int
+	buffered int64
+}
+
+// ReadAt reads a part of the current file.
+func (r *fileReader) ReadAt(data []byte, offset int64) (int, error) {
+	n := max(min(int64(len(data)), r.file.Bytes-offset), 0)
+	if n > 0 && r.failure == nil {
+		r.failure = r.folder.GetRange(r.q.Go, r.folder.Folder+"/"+r.file.Name, offset, data[:n])
+	}
+	switch {
+	case r.failure != nil:
+		return 0, r.failure
+	case int(n) < len(data):
+		return int(n), io.EOF
+	}
+	return len(data), nil
+}
+
+// openFile reads the footer, and finds the wanted columns.
+func (r *fileReader) openFile() (err error) {
+	t, columns := r.node.Table, max(len(r.node.Columns), 1)
+	buffer := max(min(bufferBytes/columns, int(r.file.Bytes)), 4<<10)
+	if r.in, err = parquetfile.OpenBuffered(r, r.file.Bytes, buffer); err != nil {
+		return err
+	}
+	var description shelf.Description
+	if r.in.Metadata(shelf.DescriptionKey, &description) != nil || r.in.Rows() != r.file.Rows {
+		return errors.New("its metadata does not match its name")
+	}
+	// Within one table, the IDs follow a column through renames, and keep a dropped column from lending its values
+	// to a later one of that name, which may have other privileges. A predecessor's IDs mean nothing here.
+	isOwn := description.Origin == r.folder.origin(t)
+	find := func(ordinal int) parquetfile.Wanted {
+		c := &t.Columns[ordinal]
+		for i, stored := range r.in.Columns() {
+			if isOwn && r.in.FieldID(i) == int(c.ID) || !isOwn && stored.Name == c.Name {
+				return parquetfile.Wanted{Column: i, Type: c.Type.Base()}
+			}
+		}
+		return parquetfile.Wanted{Column: -1, Type: c.Type.Base()}
+	}
+	r.wanted, r.time, r.nextGroup, r.buffered = r.wanted[:0], find(t.Time), 0, min(int64(buffer*columns), r.file.Bytes)
+	for _, ordinal := range r.node.Columns {
+		r.wanted = append(r.wanted, find(ordinal))
+	}
+	return nil
+}
+
+// fill decodes the next batches of the current file.
+func (r *fileReader) fill() (err error) {
+	if r.in == nil {
+		err = r.openFile()
+	}
+	for r.filled = 0; r.filled < roundBatches && err == nil; {
+		switch {
+		case r.group != nil:
+			if err = r.group.Read(&r.batches[r.filled], r.q.BatchRows, batchBytes); err == nil {
+				r.filled++
+			} else if errors.Is(err, io.EOF) && r.failure == nil {
+				r.group.Close()
+				r.group, err = nil, nil
+			}
+		case r.nextGroup == r.in.Groups():
+			r.file, r.in = shelf.File{}, nil
+			return nil
+		default:
+			if least, greatest, ok := r.in.Bounds(r.nextGroup, r.time); !ok || least <= r.last && greatest >= r.first {
+				r.group, err = r.in.OpenGroup(r.nextGroup, r.wanted)
+			}
+			r.nextGroup++
+		}
+	}
+	return err
+}
+
+// explain gives an error of the current file its SQLSTATE.
+func (r *fileReader) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	name := r.folder.Folder + "/" + r.file.Name
+	switch {
+	case r.q.Go.Err() != nil:
+		return r.q.Cause()
+	case errors.Is(r.failure, fs.ErrNotExist):
+		return sqlerr.New(undefinedFile, "archived file %s is missing", name)
+	case r.failure != nil:
+		return errArchive(r.node.Table, r.failure)
+	case errors.Is(err, parquetfile.ErrType):
+		return sqlerr.New(sqlerr.DatatypeMismatch, "could not read archived file %s: %v", name, err).
+			WithHint("Leave that column or those times out, or use fasti restore, which chooses types that hold all values.")
+	}
+	return sqlerr.New(sqlerr.DataCorrupted, "archived file %s is damaged: %v", name, err)
+}
