@@ -33,7 +33,9 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 		return c.plan(n.Input, allRows().readBy(n)).below(n)
 	}
 	usual := c.whole(n.Input).below(n)
-	if !c.isRepeatable(n.Input) || !c.mayTry() {
+	// A single min or max reads its input once, so the subqueries of its conditions may lock rows, as in PostgreSQL.
+	readsOnce := isExtreme && len(n.Aggs) == 1 && len(n.Keys) == 0 && c.isRepeatable(withoutLockingTests(n.Input))
+	if !readsOnce && !c.isRepeatable(n.Input) || !c.mayTry() {
 		return usual
 	}
 	usual.cost += c.rows(n.Input) * probeRowCost
@@ -64,6 +66,21 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 		return p
 	}
 	return usual
+}
+
+// withoutLockingTests returns n without the row locks of the subqueries that run for each of its rows.
+func withoutLockingTests(n logical.Node) logical.Node {
+	var unlocked func(n logical.Node) logical.Node
+	unlocked = func(n logical.Node) logical.Node {
+		if lock, ok := n.(*logical.Lock); ok {
+			return unlocked(lock.Input)
+		}
+		return logical.MapInputs(n, unlocked)
+	}
+	if j, ok := n.(*logical.Join); ok && j.Lateral {
+		return j.With([]logical.Node{withoutLockingTests(j.Left), unlocked(j.Right)})
+	}
+	return logical.MapInputs(n, withoutLockingTests)
 }
 
 // anyRow plans an aggregation that has no calls and at most one group, as that of an EXISTS in the select list has in

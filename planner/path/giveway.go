@@ -26,11 +26,11 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 	scan, mayDrop := drivingScan(walk.node)
 	// Without a limit of its own, the sort has a consumer that may read much further than it was expected to.
 	mayGoFar := mayDrop || sort.Limit < 0 && sort.Count == nil
-	if scan == nil || !mayGoFar || !g.isLimited() || !walksIndex(scan) || len(walk.feeds) > 0 {
+	if scan == nil || !mayGoFar || !g.isLimited() || !walksIndex(scan) && !walksKeyForJoin(scan, sort) || len(walk.feeds) > 0 {
 		return walk
 	}
 	stepCost, scannedCost := float64(entryCost+fetchCost), float64(packedRowCost)
-	if covers(scan, scan.Table.Index(scan.Path.Index)) {
+	if x := scan.Table.Index(scan.Path.Index); x == nil || covers(scan, x) {
 		if !mayDrop { // reading all entries costs about as much as sorting the rows
 			return walk
 		}
@@ -64,6 +64,12 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 		return walk
 	}
 	budget := max(scanCost, all.cost)
+	// A join whose other side is short needs no scan of the table. Its estimate may be low, but hardly by that much.
+	if !isLinear(sort) && margin*all.cost < scanCost {
+		budget = margin * all.cost
+	} else if !walksIndex(scan) { // the primary key has its rows at hand, so a scan would be no quicker
+		return walk
+	}
 	if !isVersions {
 		budget /= byColumnSpread
 	}
@@ -139,6 +145,11 @@ func walksIndex(n *logical.Scan) bool {
 	// A search of one hash partition needs a plain plan to run at its leader.
 	isConfined := len(n.Table.PartitionBy) > 0 && len(path.IndexSpans) > 0 && path.IndexSpans[0].Fixed() > 0
 	return path.Order.By == physical.IndexOrder && path.Order.Groups == 0 && !isConfined
+}
+
+// walksKeyForJoin reports whether a scan reads the primary key in its order, for a join that may drop its rows.
+func walksKeyForJoin(n *logical.Scan, sort *logical.Sort) bool {
+	return n.Path.Order.By == physical.KeyOrder && n.Path.Order.Groups == 0 && !n.Table.Sliced() && !isLinear(sort)
 }
 
 // keepsAllEntries reports whether the spans and the predicate of a scan's index, or the spans of its ordered primary key, say all that its filter does.

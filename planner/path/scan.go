@@ -178,8 +178,31 @@ func guards(n *logical.Scan) (conds []expr.Expr) {
 		if expr.IsConstant(c) && expr.EffectOf(c) < expr.Raises {
 			conds = append(conds, c)
 		}
+		conds = append(conds, testsOfFixedValue(n.Filter, c)...)
 	}
 	return conds
+}
+
+// testsOfFixedValue returns nothing unless cond is "column = value". Then it returns the other conditions on that column
+// alone, with the value in its place. In "q = $1 AND q IN (1, 2)", another $1 would find rows only to drop them all.
+func testsOfFixedValue(filter []expr.Expr, cond expr.Expr) (tests []expr.Expr) {
+	call, _ := cond.(expr.Call)
+	if len(filter) < 2 || !isEquality(cond) {
+		return nil
+	}
+	// Equal values of other types may differ in what a condition sees, as 1.0 and 1.00 do.
+	column, isColumn := call.Args[0].(expr.Column)
+	value, isParam := call.Args[1].(expr.Param)
+	if !isColumn || !isParam || value.T.ID != column.T.ID || !logical.IsInteger(value.T.ID) && value.T.ID != types.Text && value.T.ID != types.UUID {
+		return nil
+	}
+	for _, other := range filter {
+		isAlone := !slices.ContainsFunc(expr.Columns(other), func(id int) bool { return id != column.Index })
+		if isAlone && !expr.IsConstant(other) && !expr.Equal(other, cond) && expr.EffectOf(other) == expr.Pure && !hasEffects(other) {
+			tests = append(tests, logical.Substitute(other, map[int]expr.Expr{column.Index: value}))
+		}
+	}
+	return tests
 }
 
 // assumingLarge plans a scan that it owns, for a table of at least assumedRows rows.
@@ -666,7 +689,9 @@ func (s *scanner) isWorthTrying(o, primary *option) bool {
 		}
 	}
 	share := o.entries.Likely / s.rows
-	return o.probe != nil || s.searchesWideSlice(o) || share <= triedShare || o.entries.IsDoubtful() && share <= guessedShare
+	// An unknown value may be a rare one, however common the others are.
+	mayBeRare := o.entries.IsDoubtful() && (share <= guessedShare || o.entries.Low > 0 && o.spans != nil && o.spans[0].Fixed() > 0)
+	return o.probe != nil || s.searchesWideSlice(o) || share <= triedShare || mayBeRare
 }
 
 // searchesWideSlice reports whether an option finds times within slices that a scan would have to read whole.

@@ -250,7 +250,7 @@ func (s *scanner) isDoubtful(o *option, best choice) bool {
 	return o.entries.IsDoubtful() && o.entries.High > min(max(minCounted, 2*o.entries.Likely), maxCounted)
 }
 
-// isSweep reports whether an option fixes a column and bounds the next by an unknown value, while the
+// isSweep reports whether an option bounds the primary key, or the column after a fixed one, by an unknown value, while the
 // choice inOrder passes over the whole table. The search for the expired jobs of a tenant is an example.
 // Statistics say nothing about such a range, and it is usually empty.
 func isSweep(o *option, inOrder choice) bool {
@@ -259,7 +259,7 @@ func isSweep(o *option, inOrder choice) bool {
 		return false
 	}
 	conds := o.spans[0]
-	return conds.Fixed() > 0 && !physical.VisitsEach(o.spans) && !conds[len(conds)-1].Op.Fixes()
+	return (conds.Fixed() > 0 || o.index == nil) && !physical.VisitsEach(o.spans) && !conds[len(conds)-1].Op.Fixes()
 }
 
 // isLarge reports false if a sample has shown that reading the whole table takes little time.
