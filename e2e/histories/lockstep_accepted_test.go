@@ -104,6 +104,12 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "A duplicate key fails with 40001 instead of 23505 if anything that the transaction has read of that table has changed.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) == "SERIALIZABLE" && d.want() == "ERROR 23505" && d.got() == "ERROR 40001" && d.hasOverlappedCommit()
+		},
+	},
+	{
 		page: "transactions.md", sentence: "A transaction without writes never fails for this reason",
 		// PostgreSQL also fails readers, and writers whose reads are unchanged or whose COMMIT is yet to come.
 		applies: func(_ *lockStep, d *divergence) bool {
