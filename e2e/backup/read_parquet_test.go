@@ -2,6 +2,7 @@ package backup
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,6 +38,10 @@ func TestReadParquet(t *testing.T) {
 		expect(t, "47\n48", "SELECT a.m FROM "+archived+" a (t, m) JOIN (VALUES (47), (48), (99)) v (m) USING (m) ORDER BY 1")
 		expect(t, "1\n25", "SELECT (SELECT count(*) FROM "+archived+" WHERE ts <= at) FROM unnest('{2020-01-01Z, 2020-01-02Z}'::timestamptz[]) at")
 		refuses(t, dsn, "depend", "DROP TABLE cpu")
+		psql(t, dsn, "ALTER TABLE cpu RENAME n TO m", "ALTER TABLE cpu ADD n int", "ALTER TABLE cpu RENAME TO other")
+		expect(t, "240|28680", "SELECT count(*), sum(n) FROM everything")
+		psql(t, dsn, "ALTER TABLE other RENAME TO cpu")
+		expect(t, "96", "SELECT count(*) FROM "+strings.Replace(archived, "=>", "=", 1))
 	})
 	run("changed columns", func(t *testing.T, archived, _ string) {
 		psql(t, dsn, "ALTER TABLE cpu ADD note text DEFAULT 'secret'", dropBefore(2),

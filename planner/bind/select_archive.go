@@ -28,6 +28,11 @@ func archiveFolder(t *ast.FuncRef) (string, error) {
 	call, path := t.Funcs[0], ""
 	for i, arg := range call.Args {
 		x := arg.Expr
+		if equal, ok := x.(*ast.Binary); ok && equal.Op == "=" { // DuckDB also names an argument this way
+			if name, ok := equal.L.(*ast.ColumnRef); ok {
+				arg.Name, x = strings.Join(name.Parts, "."), equal.R
+			}
+		}
 		if cast, ok := x.(*ast.Cast); ok {
 			x = cast.X
 		}
@@ -60,6 +65,9 @@ func (b *Binder) archiveRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, e
 	if err != nil {
 		return nil, nil, err
 	}
+	if b.body != nil && b.body.object != nil && b.body.object.Function.Standard { // nothing would put it after its table in a dump
+		return nil, nil, sqlerr.NotSupported("read_parquet in a BEGIN ATOMIC or RETURN body").WithHint("Read a view there, or write the body as a string.").At(t.Pos)
+	}
 	owner, err := b.archivedTable(folder)
 	if err == nil {
 		err = b.CheckSchemaUsage(ast.Name{Parts: []string{owner.Namespace, owner.Name}})
@@ -75,8 +83,19 @@ func (b *Binder) archiveRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, e
 	s.Ordinals, s.Out = s.Ordinals[:len(owner.Columns)], s.Out[:len(owner.Columns)] // a file has no system columns
 	it := resultItem(readParquet, s.Out)
 	it.of(b.RequireTable(owner, false, schema.Select), owner.Columns)
-	if b.viewing.records() { // the view depends on the columns that it reads
-		b.viewing.scans = append(b.viewing.scans, s)
+	// A view names all columns by their positions, so that it outlives a rename. It therefore depends on all of them.
+	if b.viewing.records() && b.body == nil {
+		b.viewing.scans, t.Alias.Name = append(b.viewing.scans, s), alias
+		for i := len(t.Alias.Cols); i < len(owner.Columns); i++ {
+			name := owner.Columns[i].Name
+			for slices.Contains(t.Alias.Cols, name) {
+				name += "_"
+			}
+			t.Alias.Cols = append(t.Alias.Cols, name)
+		}
+	}
+	if b.viewing != nil && b.body == nil { // a column that was added later must not make a name ambiguous
+		it.cols = it.cols[:min(len(it.cols), len(t.Alias.Cols))]
 	}
 	b.naming.noteFunctionInFrom(t, nil, logical.SetCall{})
 	if err := it.rename(t.Alias, "function", t.Pos); err != nil {

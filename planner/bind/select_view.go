@@ -94,7 +94,7 @@ func (b *Binder) RecordView(o *schema.Object, q ast.Query) error {
 	for _, s := range seen.scans {
 		whole := true
 		for i, c := range s.Out {
-			if used.Has(c.ID) && s.Ordinals[i] >= 0 {
+			if (used.Has(c.ID) || s.ReadsArchive()) && s.Ordinals[i] >= 0 {
 				o.Depends = append(o.Depends, schema.Dependency{ID: schema.ObjectID(s.Table.ID), Column: s.Table.Columns[s.Ordinals[i]].ID})
 				whole = false
 			}
