@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -189,12 +190,38 @@ func (c *chooser) byPredicates(n *logical.Scan, splits []predicateSplit, g goal,
 // predicateBranches returns a branch for each split, which runs if its tests are the first that hold,
 // and a branch that runs if none do.
 func predicateBranches(n *logical.Scan, splits ...predicateSplit) (branches []branch) {
-	rest, weight := slices.Clip(n.Filter), 1.0
-	for _, s := range splits {
-		branches = append(branches, branch{slices.Concat(rest, s.tests, s.missing), weight})
-		rest, weight = append(rest, isNotTrue(logical.Conjunction(s.tests))), unlikely
+	// without returns the scan's filter for the runs in which none of some splits holds. A split that the branch's
+	// own tests rule out needs no negation. Each scan of each partition would otherwise compute those of all earlier splits.
+	without := func(earlier []predicateSplit, own []expr.Expr) []expr.Expr {
+		filter := slices.Clone(n.Filter)
+		for _, s := range earlier {
+			if !slices.ContainsFunc(s.tests, func(a expr.Expr) bool {
+				return slices.ContainsFunc(own, func(b expr.Expr) bool { return excludes(a, b) })
+			}) {
+				filter = append(filter, isNotTrue(logical.Conjunction(s.tests)))
+			}
+		}
+		return filter
 	}
-	return append(branches, branch{rest, unlikely})
+	weight := 1.0
+	for i, s := range splits {
+		branches, weight = append(branches, branch{slices.Concat(without(splits[:i], s.tests), s.tests, s.missing), weight}), unlikely
+	}
+	return append(branches, branch{without(splits, nil), unlikely})
+}
+
+// excludes reports whether two tests say that one value equals two different constants.
+func excludes(a, b expr.Expr) bool {
+	x, _ := a.(expr.Call)
+	y, _ := b.(expr.Call)
+	if !isEquality(a) || x.Func != y.Func || !expr.Equal(x.Args[0], y.Args[0]) {
+		return false
+	}
+	first, isFirstKnown := x.Args[1].(expr.Const)
+	second, isSecondKnown := y.Args[1].(expr.Const)
+	// Other types have equal values that differ in their bytes.
+	isPlain := logical.IsInteger(first.T.ID) || first.T.ID == types.Text || first.T.ID == types.Enum
+	return isFirstKnown && isSecondKnown && isPlain && first.T.ID == second.T.ID && first.Value != second.Value
 }
 
 // unionOf plans the branches of a scan. It merges them if one of them has the order of a limited goal.
