@@ -62,6 +62,30 @@ func TestSweepOfExpiredRows(t *testing.T) {
 	require.Zero(t, b.differences)
 }
 
+// Statements whose conditions leave few rows, or none, do not read a table that has only three values of a column.
+func TestFewRowsOfSkewedTable(t *testing.T) {
+	gotest.Slow(t)
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
+	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, q int, n int); CREATE INDEX ON jobs (q, id); CREATE INDEX ON jobs (n, id);
+		INSERT INTO jobs SELECT i, i % 3 + 100, -i FROM generate_series(1, 20000) i;
+		CREATE FUNCTION same(x int) RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN x; END'`)
+	b.both("ANALYZE")
+	for i, query := range []string{
+		"SELECT id FROM jobs WHERE q = $2 AND q IN (101, $1) ORDER BY id LIMIT 1",
+		"SELECT id FROM jobs WHERE q IN (6, $1) AND id <> $2 ORDER BY n",
+		"SELECT id FROM jobs WHERE q = $1 AND id <> $2 ORDER BY n, id LIMIT 1 FOR UPDATE",
+		"SELECT id FROM jobs WHERE id <= $1 AND n <> $2 ORDER BY n, id LIMIT 1 FOR UPDATE",
+		"SELECT max(n) FROM jobs j WHERE NOT EXISTS (SELECT FROM jobs k WHERE k.id = $1 AND k.n = j.n AND k.q <> $2 FOR UPDATE)",
+		"SELECT max(n) FROM jobs WHERE id > same((SELECT max(id) FROM jobs WHERE id <= $1 AND q <> $2))",
+		"SELECT id FROM jobs j WHERE q IN (SELECT n FROM jobs WHERE id = $1 AND q <> $2 LIMIT 1) ORDER BY id LIMIT 1",
+	} {
+		b.both(fmt.Sprintf("PREPARE few%d(int, int) AS %s", i, query))
+		checkExamined(t, b, fmt.Sprintf("EXECUTE few%d(4, 100)", i), 6000)
+		b.check(fmt.Sprintf("EXECUTE few%d(101, 101)", i))
+	}
+	require.Zero(t, b.differences)
+}
+
 // A sorted WITH query follows an index if its reader stops early, and still has all its rows if not.
 func TestSortedWithUnderLimit(t *testing.T) {
 	gotest.Slow(t)

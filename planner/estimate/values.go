@@ -209,7 +209,7 @@ func (r Relation) KeyShare(key expr.Expr, conds []physical.KeyCond) Range {
 	case first.Op == physical.KeyAny:
 		values = Elements(first.Values[0])
 	case c.isSampled:
-		if _, ok := r.known(first.Values[0]); ok {
+		if !slices.ContainsFunc(first.Values, func(v expr.Expr) bool { _, ok := r.known(v); return !ok }) {
 			return Exactly(r.listShare(key, first.Values))
 		}
 		return c.around(r.listShare(key, first.Values), values)

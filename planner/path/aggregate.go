@@ -224,7 +224,8 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 			continue
 		}
 		p := c.inOrder(n.Input, g, 1)
-		if key := g.keys[0].Expr; !p.isOrdered() {
+		// A join delivers any order by sorting one side.
+		if key := g.keys[0].Expr; !p.isOrdered() || len(n.Keys) == 0 && !isLinear(n.Input) && p.cost > smallCost {
 			// An index may have its NULLs at the wrong end, or a partial index may leave them out.
 			if notNull := []expr.Expr{expr.IsNull{X: key, Not: true}}; expr.EffectOf(key) == expr.Pure {
 				p = c.inOrder(withFilter(n.Input, notNull), g, 1)

@@ -26,7 +26,7 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 	scan, mayDrop := drivingScan(walk.node)
 	// Without a limit of its own, the sort has a consumer that may read much further than it was expected to.
 	mayGoFar := mayDrop || sort.Limit < 0 && sort.Count == nil
-	if scan == nil || !mayGoFar || !g.isLimited() || !walksIndex(scan) && !walksKeyForJoin(scan, sort) || len(walk.feeds) > 0 {
+	if scan == nil || !mayGoFar || !g.isLimited() || !mayGiveWay(scan, walk.node) || len(walk.feeds) > 0 {
 		return walk
 	}
 	stepCost, scannedCost := float64(entryCost+fetchCost), float64(packedRowCost)
@@ -48,7 +48,9 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 	tableRows := max(c.Tables.TableRows(scan.Table), assumedRows)
 	// Both plans test the conditions on each row that they read.
 	testCost := c.costOfConditions(scan)
-	stepCost += testCost
+	if stepCost += testCost; looksUp(walk.node) {
+		stepCost += seekCost
+	}
 	scanCost := tableRows * scannedCost
 	// The doubling batches of the walk may run twice as far as they are allowed to.
 	walked := func(cost float64) int {
@@ -64,12 +66,6 @@ func (c *chooser) giveWay(walk plan, sort *logical.Sort, g goal) plan {
 		return walk
 	}
 	budget := max(scanCost, all.cost)
-	// A join whose other side is short needs no scan of the table. Its estimate may be low, but hardly by that much.
-	if !isLinear(sort) && margin*all.cost < scanCost {
-		budget = margin * all.cost
-	} else if !walksIndex(scan) { // the primary key has its rows at hand, so a scan would be no quicker
-		return walk
-	}
 	if !isVersions {
 		budget /= byColumnSpread
 	}
@@ -147,9 +143,30 @@ func walksIndex(n *logical.Scan) bool {
 	return path.Order.By == physical.IndexOrder && path.Order.Groups == 0 && !isConfined
 }
 
-// walksKeyForJoin reports whether a scan reads the primary key in its order, for a join that may drop its rows.
-func walksKeyForJoin(n *logical.Scan, sort *logical.Sort) bool {
-	return n.Path.Order.By == physical.KeyOrder && n.Path.Order.Groups == 0 && !n.Table.Sliced() && !isLinear(sort)
+// mayGiveWay reports whether a walk can cost much more for each row than a scan. The primary key has its rows at hand,
+// so only a join makes a walk through it costly.
+func mayGiveWay(n *logical.Scan, walk logical.Node) bool {
+	return walksIndex(n) || n.Path.Order.By == physical.KeyOrder && n.Path.Order.Groups == 0 && !n.Table.Sliced() && looksUp(walk)
+}
+
+// looksUp reports whether a walk passes its rows to a lookup join or a nested loop.
+func looksUp(n logical.Node) bool {
+	switch n := n.(type) {
+	case *logical.Scan:
+		return false
+	case *logical.Join:
+		if n.Lateral {
+			return true
+		}
+	case *logical.Chunked:
+		// The chunks of testInChunks only pass one hash table, which they share.
+		if join, ok := n.Body.Inputs()[0].(*logical.Join); ok {
+			if _, streamsChunk := join.Left.(*logical.Chunk); !streamsChunk || join.BuildLeft {
+				return true
+			}
+		}
+	}
+	return looksUp(n.Inputs()[0])
 }
 
 // keepsAllEntries reports whether the spans and the predicate of a scan's index, or the spans of its ordered primary key, say all that its filter does.

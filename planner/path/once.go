@@ -45,7 +45,13 @@ func (c *chooser) repeatsForChunks(n logical.Node) bool {
 		}
 	}
 	repeats := true
-	logical.Exprs(n, func(e expr.Expr) { repeats = repeats && !c.isUnrepeatable(e) })
+	logical.Exprs(n, func(e expr.Expr) {
+		// A stable function of a scalar subquery is like one of a constant.
+		if j, ok := n.(*logical.Join); ok && joinsValue(j) && !c.ChangesSettings && expr.VolatilityOf(e) != function.Volatile {
+			e = withoutValues(e, logical.Columns(j.Right))
+		}
+		repeats = repeats && !c.isUnrepeatable(e)
+	})
 	return repeats && !slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return !c.repeatsForChunks(in) })
 }
 

@@ -181,9 +181,14 @@ func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64)
 // id = f((SELECT …)). That call has one value for all inner rows.
 func (f *feed) hasRowEffect(cond expr.Expr, outer logical.Set) bool {
 	if f.probe.IsSingle {
-		cond = logical.Rewrite(cond, func(e expr.Expr) (expr.Expr, bool) { return expr.Const{T: e.Type()}, outer.Covers(e) })
+		cond = withoutValues(cond, outer)
 	}
 	return expr.HasRowEffect(cond)
+}
+
+// withoutValues puts constants in the place of the parts of e that read only some columns.
+func withoutValues(e expr.Expr, columns logical.Set) expr.Expr {
+	return logical.Rewrite(e, func(part expr.Expr) (expr.Expr, bool) { return expr.Const{T: part.Type()}, columns.Covers(part) })
 }
 
 // withParams replaces the largest parts of a condition that read only outer columns by parameters.

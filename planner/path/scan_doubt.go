@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -250,16 +251,21 @@ func (s *scanner) isDoubtful(o *option, best choice) bool {
 	return o.entries.IsDoubtful() && o.entries.High > min(max(minCounted, 2*o.entries.Likely), maxCounted)
 }
 
-// isSweep reports whether an option bounds the primary key, or the column after a fixed one, by an unknown value, while the
-// choice inOrder passes over the whole table. The search for the expired jobs of a tenant is an example.
-// Statistics say nothing about such a range, and it is usually empty.
+// isSweep reports whether an option has an unknown value that may well leave no rows, while the choice inOrder
+// passes over the whole table. The search for the expired jobs of a tenant is an example. The due time of a
+// queue is not: most of its rows are due, or else it is short.
 func isSweep(o *option, inOrder choice) bool {
 	key := cmp.Or(inOrder.index, inOrder.primary)
-	if key == nil || key.isRestricted() || o.entries.Low > 0 || len(o.spans) != 1 {
+	if key == nil || key.isRestricted() || len(o.spans) != 1 || physical.VisitsEach(o.spans) {
 		return false
 	}
 	conds := o.spans[0]
-	return (conds.Fixed() > 0 || o.index == nil) && !physical.VisitsEach(o.spans) && !conds[len(conds)-1].Op.Fixes()
+	last := conds[len(conds)-1]
+	// An index has to fetch each row that it passes over, which costs far more than the count.
+	if inOrder.index != nil && len(last.Values) > 0 && !span.Instants(last.Values[0].Type().ID) {
+		return true
+	}
+	return o.entries.Low == 0 && (conds.Fixed() > 0 || o.index == nil) && !last.Op.Fixes()
 }
 
 // isLarge reports false if a sample has shown that reading the whole table takes little time.
