@@ -82,19 +82,20 @@ func TestArchiveRate(t *testing.T) {
 	for _, query := range []string{
 		"SELECT sum(celsius), max(watts) FROM " + files,
 		"SELECT device, avg(celsius), max(ts) FROM " + files + " GROUP BY 1 ORDER BY 1 LIMIT 1",
-		"SELECT count(*) FROM " + files + " WHERE msg LIKE '%%7%%'",
+		"SELECT count(*) FROM " + files + " WHERE state LIKE '%%o%%' AND latency > 10",
 		"SELECT avg(watts) FROM " + files + " WHERE ts BETWEEN timestamp '" + middle + "' AND timestamp '" + middle + "' + interval '1 hour'",
 	} {
-		var ours, theirs []float64
+		ourCPU, ourWall, theirCPU, theirWall = nil, nil, nil, nil
 		sql := fmt.Sprintf(query, place)
 		for range tries {
 			fasti.exec(t, sql)
-			began := time.Now()
+			cpu, began := server.CPU(t), time.Now()
 			fasti.exec(t, sql)
-			ours = append(ours, millis(time.Since(began)))
-			wall, _ := timeInDuckDB(sql)
-			theirs = append(theirs, wall)
+			ourCPU, ourWall = append(ourCPU, millis(server.CPU(t)-cpu)), append(ourWall, millis(time.Since(began)))
+			wall, used := timeInDuckDB(sql)
+			theirCPU, theirWall = append(theirCPU, used), append(theirWall, wall)
 		}
-		t.Logf("read_parquet: Fasti %4.0f ms, DuckDB %4.0f ms, ratio %.2f: %s", median(ours), median(theirs), median(ours)/median(theirs), strings.Replace(query, files, "…", 1))
+		t.Logf("%s\nFasti %.0f ms, DuckDB %.0f ms; Fasti's time / DuckDB's: elapsed %.2f, CPU %.2f", strings.Replace(query, files, "read_parquet(…)", 1),
+			median(ourWall), median(theirWall), median(ourWall)/median(theirWall), median(ourCPU)/median(theirCPU))
 	}
 }
