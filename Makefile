@@ -141,7 +141,7 @@ race-packages:
 test-race-sessions: test-binary
 	@set -- $(filter %/e2e/clients,$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '^($(shell <e2e/clients/session_test.go $(TEST_NAMES)))$$'
 
-test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL 15
+test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL 18
 	@set -- $(ORACLES); [ $$# = 0 ] || bash e2e/with-postgres.sh $(GOTEST) -p 1 -run '^TestOracle' "$$@"
 
 # The server of the end-to-end suites, built once for all of them. It checks its plans (planner/barriers.go), and counts the uses of optimizations.
@@ -189,7 +189,7 @@ lint: lint-clients
 lint-clients: deps
 	cd $(CLIENTS)/node && $(CURDIR)/$(WEB)/node_modules/.bin/biome ci --colors=off --error-on-warnings
 	cd $(DRIVERS) && $(CURDIR)/$(WEB)/node_modules/.bin/biome ci --colors=off --error-on-warnings && $(GO) vet .
-	/usr/bin/python3 -m pyflakes $(CLIENTS)/django
+	bin/tools-python/bin/python -m pyflakes $(CLIENTS)/django $(CLIENTS)/*.py
 
 test-console: deps test-binary ## the web console's tests, in headless Chromium
 	cd $(WEB) && npm test --silent

@@ -34,7 +34,7 @@ histories: ## HISTORIES fresh random histories of tables against a model, some o
 .PHONY: sql-histories
 NODES ?= 1
 # The servers keep their files in memory where that is possible. Without SEED, the clock chooses the first seed.
-sql-histories: deps test-binary ## HISTORIES fresh random histories across features on NODES nodes, against PostgreSQL 15 and through backups
+sql-histories: deps test-binary ## HISTORIES fresh random histories across features on NODES nodes, against PostgreSQL 18 and through backups
 	$(GO) test -vet=off -count 1 -timeout 24h -exec 'env $(if $(wildcard /dev/shm),TMPDIR=/dev/shm)' ./e2e/histories \
 	  -check-each -histories $(HISTORIES) -index-histories $(HISTORIES) -nodes $(NODES) -seed $(if $(filter file,$(origin SEED)),$(shell date +%s)000,$(SEED))
 
@@ -169,7 +169,7 @@ round-trips: deps ## restore and compare a backup and a dump of every sqllogicte
 large-restore: deps ## restore and overwrite 10,000 connected tables
 	$(GO) test ./e2e/backup -count 1 -run TestConnectedTables -tables 10000 -timeout 60m
 
-slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest files
+slt-record: deps ## write the results of PostgreSQL 18 into the sqllogictest files
 	$(GO) test ./e2e/logictest -count 1 -run TestRecord -record
 
 .PHONY: sql-gateway
@@ -180,7 +180,7 @@ sql-gateway: deps test-binary ## the logic and isolation tests and the client pr
 sql-cluster: deps ## the logic, isolation, differential and aging tests on three data nodes and a gateway, with pushdown on and off
 	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential ./e2e/aging -p 1 -count 1 -timeout 60m || exit 1; done
 
-differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
+differential: deps ## QUERIES random queries on Fasti and PostgreSQL 18, SEED chooses them
 	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -traps $(QUERIES) -bucket-queries $(QUERIES) -seed $(SEED)
 
 .PHONY: hidden-rows

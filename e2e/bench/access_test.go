@@ -67,7 +67,7 @@ func TestAccess(t *testing.T) {
 	systems[0].accessTables(t, *accessRows, ` WITH (time_column = '')`, ` WITH (time_column = 'due')`)
 	systems[1].accessTables(t, *accessRows, ``, ``)
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d rows\n\n| | Fasti | PostgreSQL 15 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: |\n", *accessRows)
+	fmt.Fprintf(&b, "%d rows\n\n| | Fasti | PostgreSQL 18 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: |\n", *accessRows)
 	for _, a := range accesses {
 		var answers [2][]string
 		took := make([][]time.Duration, len(systems))

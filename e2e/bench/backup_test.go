@@ -82,11 +82,11 @@ func TestBackupRate(t *testing.T) {
 		pg, dump := newSystem(t, "PostgreSQL", fastitest.StartPostgres(t)), filepath.Join(t.TempDir(), "dump")
 		pg.load(t, "flights", flights, file)
 		pg.exec(t, "VACUUM flights")
-		dumping := medianRun(3, func() timedRun { return runTimed(t, "pg_dump", "-Fc", "-f", dump, pg.dsn) })
+		dumping := medianRun(3, func() timedRun { return runTimed(t, fastitest.PostgresProgram("pg_dump"), "-Fc", "-f", dump, pg.dsn) })
 		t.Logf("pg_dump -Fc        %v, %.1f MB", dumping, float64(sizeOfFiles(t, dump))/1e6)
 		t.Logf("pg_restore         %v", medianRun(3, func() timedRun {
 			pg.exec(t, "DROP TABLE flights")
-			return runTimed(t, "pg_restore", "-d", pg.dsn, dump)
+			return runTimed(t, fastitest.PostgresProgram("pg_restore"), "-d", pg.dsn, dump)
 		}))
 	})
 

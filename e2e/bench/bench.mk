@@ -24,7 +24,7 @@ bench: $(if $(filter jobs prometheus panels operators lease-requests moving-queu
 
 # bench.NAME has the arguments of go test, and the line above it is its help.
 report = ./e2e/bench -bench-report
-### all: the default: loads, queries and transactions beside PostgreSQL 15, and the package benchmarks
+### all: the default: loads, queries and transactions beside PostgreSQL 18, and the package benchmarks
 bench.all = $(report)
 ### flights: load and query the FLIGHTS
 bench.flights = $(report) -run '^TestBench$$'

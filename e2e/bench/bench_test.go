@@ -1,4 +1,4 @@
-// Package bench loads real flights into Fasti and into PostgreSQL 15 on the same
+// Package bench loads real flights into Fasti and into PostgreSQL 18 on the same
 // machine in the same run, and compares first the answers, then the times.
 package bench
 

@@ -38,7 +38,7 @@ func TestCommitsBesideLongWork(t *testing.T) {
 	if !*reportFlag {
 		t.Skip("make bench NAME=beside runs it")
 	}
-	fastitest.Need(t, "pg_dump")
+	fastitest.Need(t, fastitest.PostgresProgram("pg_dump"))
 	file := unpack(t, cmp.Or(os.Getenv("FLIGHTS"), "../testdata/flights-100k.csv.gz"))
 	kinds := []struct {
 		name string
@@ -72,7 +72,7 @@ func TestCommitsBesideLongWork(t *testing.T) {
 			server.Kill() // its compactions would slow PostgreSQL down
 		}
 	}
-	printf(t, "\n| Updates beside | Fasti, per second | PostgreSQL 15 | Fasti, 99th percentile | PostgreSQL 15 |\n| --- | ---: | ---: | ---: | ---: |\n")
+	printf(t, "\n| Updates beside | Fasti, per second | PostgreSQL 18 | Fasti, 99th percentile | PostgreSQL 18 |\n| --- | ---: | ---: | ---: | ---: |\n")
 	for k, kind := range kinds {
 		printf(t, "| %s | %.0f | %.0f | %.1f ms | %.1f ms |\n", kind.name, rates[0][k], rates[1][k], tails[0][k], tails[1][k])
 	}
@@ -134,7 +134,7 @@ func backUp(t *testing.T) longWork {
 	dir := t.TempDir()
 	return func(ctx context.Context, s *system, _ *pgx.Conn, worker int) error {
 		target := filepath.Join(dir, fmt.Sprint(worker))
-		cmd := exec.CommandContext(ctx, "pg_dump", "-Fc", "-f", target, s.dsn)
+		cmd := exec.CommandContext(ctx, fastitest.PostgresProgram("pg_dump"), "-Fc", "-f", target, s.dsn)
 		if s.isFasti() {
 			cmd = exec.CommandContext(ctx, bin, "backup", "--dsn", s.dsn, "--to", target)
 		}

@@ -54,7 +54,7 @@ func TestBroker(t *testing.T) {
 	if !*reportFlag {
 		return
 	}
-	printf(t, "\n%d standing messages\n\n| | Fasti | PostgreSQL 15 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
+	printf(t, "\n%d standing messages\n\n| | Fasti | PostgreSQL 18 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
 	line := func(name string, fasti, postgres float64) {
 		printf(t, "| %s | %.0f | %.0f | %.2f |\n", name, fasti, postgres, fasti/postgres)
 	}

@@ -79,7 +79,7 @@ func TestQueueCliffs(t *testing.T) {
 			compare(t, c.name, cache, rate, cpu, newQueueOf(t, systems[1], c.layout, c.backlog))
 		})
 	}
-	printf(t, "\n| Cycle | Waiting | `--cache` | Fasti, messages/s | PostgreSQL 15 | Ratio | Fasti, CPU for a message | PostgreSQL 15 |\n"+
+	printf(t, "\n| Cycle | Waiting | `--cache` | Fasti, messages/s | PostgreSQL 18 | Ratio | Fasti, CPU for a message | PostgreSQL 18 |\n"+
 		"| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n%s\n", &report)
 }
 
@@ -183,7 +183,7 @@ func TestReplicatedQueue(t *testing.T) {
 		node.Kill()
 	}
 	_, postgres := measure("PostgreSQL", fastitest.StartReplicatedPostgres(t))
-	printf(t, "\n| Three copies, %d messages waiting; per second | Fasti | PostgreSQL 15 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
+	printf(t, "\n| Three copies, %d messages waiting; per second | Fasti | PostgreSQL 18 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
 	for i, w := range workloads {
 		printf(t, "| %s | %.0f | %.0f | %.2f |\n", w.name, fasti[i], postgres[i], fasti[i]/postgres[i])
 	}

@@ -142,7 +142,7 @@ func TestDevices(t *testing.T) {
 		measure("PostgreSQL", postgres, startCrowdedPostgres)
 	}
 
-	printf(t, "\n| %d node(s), %d devices, %s | Fasti, rounds/s | PostgreSQL 15 | Ratio |\n", *devicesNodes, *devicesCount, *devicesType)
+	printf(t, "\n| %d node(s), %d devices, %s | Fasti, rounds/s | PostgreSQL 18 | Ratio |\n", *devicesNodes, *devicesCount, *devicesType)
 	printf(t, "| --- |%s\n", strings.Repeat(" ---: |", 3))
 	logs, count := 0.0, 0
 	for _, w := range workloads {

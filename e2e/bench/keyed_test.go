@@ -54,7 +54,7 @@ func TestKeyedWrites(t *testing.T) {
 	if !*reportFlag {
 		return
 	}
-	printf(t, "\n| | Fasti | PostgreSQL 15 | Ratio |\n| --- | ---: | ---: | ---: |\n")
+	printf(t, "\n| | Fasti | PostgreSQL 18 | Ratio |\n| --- | ---: | ---: | ---: |\n")
 	for i, name := range []string{
 		"One job is inserted, leased and deleted, 8 connections; jobs/s",
 		"Upsert of 500 new readings, 4 connections; statements/s",

@@ -64,7 +64,7 @@ func TestLibraries(t *testing.T) {
 			product, count = product*ratio, count+1
 		}
 	}
-	printf(t, "\n| CPU time for a job; %d waiting, %d workers, %d nodes | Fasti | PostgreSQL 15 | Quotient |\n| --- | ---: | ---: | ---: |\n%s",
+	printf(t, "\n| CPU time for a job; %d waiting, %d workers, %d nodes | Fasti | PostgreSQL 18 | Quotient |\n| --- | ---: | ---: | ---: |\n%s",
 		*libraryJobs, *libraryWorkers, *libraryNodes, table)
 	printf(t, "| Geometric mean | | | %.2g |\n", math.Pow(product, 1/count))
 }

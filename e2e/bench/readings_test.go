@@ -127,7 +127,7 @@ func TestReadings(t *testing.T) {
 func reportReadings(t *testing.T, server *fastitest.Server, systems []*system, loads []time.Duration) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "COPY with two indexes: Fasti %v, PostgreSQL %v\n\n", loads[0], loads[1])
-	fmt.Fprintf(&b, "| | Fasti, ms of a core | Fasti, ms | PostgreSQL 15, ms | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: | ---: |\n")
+	fmt.Fprintf(&b, "| | Fasti, ms of a core | Fasti, ms | PostgreSQL 18, ms | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: | ---: |\n")
 	for _, q := range readingQueries {
 		took := make([][]time.Duration, 3)
 		for run := range runs {

@@ -48,7 +48,7 @@ func report(t *testing.T) {
 	var rows int64
 	require.NoError(t, fasti.conn.QueryRow(t.Context(), "SELECT count(*) FROM flights").Scan(&rows))
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, %d rows\n\n| | Fasti | PostgreSQL 15 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: |\n", filepath.Base(name), rows)
+	fmt.Fprintf(&b, "%s, %d rows\n\n| | Fasti | PostgreSQL 18 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: |\n", filepath.Base(name), rows)
 	line := func(what, unit string, fasti, postgres float64) {
 		fmt.Fprintf(&b, "| %s | %s %s | %s %s | %.2g |\n", what, number(fasti), unit, number(postgres), unit, fasti/postgres)
 	}

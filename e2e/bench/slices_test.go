@@ -64,7 +64,7 @@ func TestDailySeries(t *testing.T) {
 		{"all rows in order", `SELECT * FROM daily ORDER BY ts`},
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "one row a day, %d rows\n\n| | Fasti | its processor time | PostgreSQL 15 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: | ---: |\n", rows)
+	fmt.Fprintf(&b, "one row a day, %d rows\n\n| | Fasti | its processor time | PostgreSQL 18 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: | ---: |\n", rows)
 	measure := func(what string, times int, sql string) (f, p cost) {
 		f, p = costOf(t, fasti, server, times, sql), costOf(t, postgres, nil, times, sql)
 		fmt.Fprintf(&b, "| %s | %s ms | %s ms | %s ms | %.1f |\n", what,

@@ -68,7 +68,7 @@ func TestTimeline(t *testing.T) {
 		}
 		b.checkCount()
 	})
-	printf(t, "\n| Waiting | Measure | Fasti | PostgreSQL 15 | Ratio |\n| ---: | --- | ---: | ---: | ---: |\n")
+	printf(t, "\n| Waiting | Measure | Fasti | PostgreSQL 18 | Ratio |\n| ---: | --- | ---: | ---: | ---: |\n")
 	for i, p := range postgres {
 		f := fasti[i]
 		line := func(name string, fasti, postgres, ratio float64) {

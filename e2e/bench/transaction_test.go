@@ -76,7 +76,7 @@ func TestTransactions(t *testing.T) {
 		s.exec(t, "VACUUM ANALYZE")
 	}
 	var b strings.Builder
-	b.WriteString("Committed in a second:\n\n| | Fasti | PostgreSQL 15 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: |\n")
+	b.WriteString("Committed in a second:\n\n| | Fasti | PostgreSQL 18 | Fasti / PostgreSQL |\n| --- | ---: | ---: | ---: |\n")
 	for _, x := range transactions {
 		t.Run(x.name, func(t *testing.T) {
 			for _, clients := range counts {

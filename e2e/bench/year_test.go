@@ -59,7 +59,7 @@ func measureYears(t *testing.T, days int) float64 {
 	// After a restart, no cache has anything from the load.
 	server.Stop(t)
 	fasti, postgres := newSystem(t, "Fasti", fastitest.Start(t, "--data", data).DSN()), systems[1]
-	printf(t, "\n| %d days, just restarted | Fasti, ms | PostgreSQL 15, ms | Ratio |\n| --- | ---: | ---: | ---: |\n", days)
+	printf(t, "\n| %d days, just restarted | Fasti, ms | PostgreSQL 18, ms | Ratio |\n| --- | ---: | ---: | ---: |\n", days)
 	ourMean, theirMean, share := 1.0, 1.0, 1/float64(len(yearStatements))
 	for _, q := range yearStatements {
 		ours, got := fasti.timeRolledBack(t, q.sql)

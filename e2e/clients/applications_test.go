@@ -38,15 +38,15 @@ func TestApplications(t *testing.T) {
 		{"pg-boss", "node", []string{"node", "pg-boss.js"}, "^ok\n$"},
 		{"sequelize", "node", []string{"node", "sequelize.js"}, "^ok\n$"},
 		{"postgres.js", "node", []string{"node", "postgres.js"}, "^ok\n$"},
-		// Debian's packages are for this interpreter, not for another one on the PATH.
-		{"django", "django", []string{"/usr/bin/python3", "-B", "-m", "django", "test", "--noinput", "--settings", "settings"}, `Ran 6 tests .*\s+OK\n`},
+		{"sqlalchemy", "", []string{fastitest.Tool("python"), "use_sqlalchemy.py"}, "^ok\n$"},
+		{"django", "django", []string{fastitest.Tool("python"), "-B", "-m", "django", "test", "--noinput", "--settings", "settings"}, `Ran 6 tests .*\s+OK\n`},
 	} {
 		t.Run(app.name, func(t *testing.T) {
 			fastitest.Need(t, app.command[0])
 			if app.dir == "node" {
 				fastitest.NeedToSucceed(t, "test", "-d", "testdata/node/node_modules")
 			} else {
-				fastitest.NeedToSucceed(t, app.command[0], "-c", "import django")
+				fastitest.NeedToSucceed(t, app.command[0], "-c", "import "+app.name)
 			}
 			server, err := pgconn.ParseConfig(startForApplication(t))
 			require.NoError(t, err)

@@ -110,12 +110,12 @@ func shapes(t *testing.T, dsn string) []string {
 
 // TestCatalogStatements runs what clients and tools ask the catalogs (the comment
 // of each statement names the client it is from) and compares columns and errors
-// with those of PostgreSQL 15.
+// with those of PostgreSQL 15, because some of these clients read columns that later versions lack.
 func TestCatalogStatements(t *testing.T) {
 	gotest.Slow(t)
 	const path = "testdata/catalog.shapes"
 	if *record {
-		text := strings.Join(shapes(t, fastitest.StartPostgres(t)), "\n") + "\n"
+		text := strings.Join(shapes(t, fastitest.StartPostgres15(t)), "\n") + "\n"
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		return
 	}

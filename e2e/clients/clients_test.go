@@ -92,7 +92,7 @@ func TestPgbench(t *testing.T) {
 	gotest.Slow(t)
 	s := fastitest.StartSuite(t, "--in-memory")
 	for _, args := range []string{"-i -s 1", "-n -c 4 -t 20", "-n -c 4 -t 20 -M prepared -N", "-n -c 2 -t 20 -S"} {
-		out, err := fastitest.Command(t, "/usr/lib/postgresql/15/bin/pgbench", append(strings.Fields(args), s.DSN())...).CombinedOutput()
+		out, err := fastitest.Command(t, fastitest.PostgresProgram("pgbench"), append(strings.Fields(args), s.DSN())...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 	}
 	require.Equal(t, "160|t|t", psql(t, s, `SELECT count(*), sum(delta) = (SELECT sum(abalance) FROM pgbench_accounts),

@@ -46,7 +46,7 @@ func TestDump(t *testing.T) {
 	postgres := fastitest.StartPostgres(t)
 	restore(t, postgres, "CREATE ROLE reader; CREATE ROLE fasti SUPERUSER;"+plain)
 	third := start()
-	restore(t, third, dump(t, postgres))
+	restore(t, third, dumpPostgres(t, postgres))
 	for _, query := range []string{
 		"people ORDER BY id", "pets ORDER BY id", "app.metrics ORDER BY ts", "app.v2", "app.v4 ORDER BY one", "app.c",
 		"app.z_hosts ORDER BY host", "app.a_total", "(SELECT matviewname, hasindexes, ispopulated FROM pg_matviews) m ORDER BY 1",
@@ -201,6 +201,11 @@ func TestTablesNamedLikeFrozenRows(t *testing.T) {
 }
 
 func dump(t *testing.T, dsn string) string { return printed(t, "", "pg_dump", dsn) }
+
+// dumpPostgres is dump for PostgreSQL, which the pg_dump on the PATH may be too old for.
+func dumpPostgres(t *testing.T, dsn string) string {
+	return printed(t, "", fastitest.PostgresProgram("pg_dump"), dsn)
+}
 
 func restore(t *testing.T, dsn, script string) {
 	printed(t, script, "psql", "-X", "-q", "-v", "ON_ERROR_STOP=1", dsn)

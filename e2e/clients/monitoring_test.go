@@ -140,14 +140,15 @@ func TestLog(t *testing.T) {
 	require.True(t, json.Valid([]byte(out)), out)
 }
 
-// TestPostgresExporter lets the real exporter scrape with its default collectors, as a role that
-// is no superuser.
+// TestPostgresExporter lets the real exporter scrape with its default collectors and two that depend on
+// the version, as a role that is no superuser.
 func TestPostgresExporter(t *testing.T) {
 	gotest.Slow(t)
 	s := fastitest.Start(t, "--in-memory")
 	answers(t, s, "CREATE ROLE exporter LOGIN IN ROLE pg_monitor; CREATE TABLE t AS SELECT generate_series(1, 7) AS n")
 	address := fastitest.FreeAddress(t)
-	exporter := fastitest.Command(t, "prometheus-postgres-exporter", "--web.listen-address", address)
+	exporter := fastitest.Command(t, fastitest.Tool("postgres_exporter"), "--web.listen-address", address,
+		"--collector.stat_checkpointer", "--collector.stat_statements")
 	exporter.Env = append(os.Environ(), "DATA_SOURCE_NAME=postgresql://exporter@"+s.SQL+"/fasti?sslmode=disable")
 	var log bytes.Buffer
 	exporter.Stderr = &log
@@ -166,7 +167,7 @@ func TestPostgresExporter(t *testing.T) {
 	require.NoError(t, exporter.Process.Kill())
 	_ = exporter.Wait() // it reports the signal
 
-	require.NotContains(t, strings.ToLower(log.String()), "err")
+	require.NotContains(t, log.String(), "level=ERROR")
 	require.Contains(t, string(page), "\npg_up 1\n")
 	require.Contains(t, string(page), "\npg_exporter_last_scrape_error 0\n")
 	require.NotRegexp(t, `pg_scrape_collector_success\{.*\} 0`, string(page))

@@ -13,12 +13,12 @@ import (
 )
 
 var (
-	record = flag.Bool("record", false, "ask PostgreSQL 15 for the replies of testdata/*.protocol")
+	record = flag.Bool("record", false, "ask PostgreSQL 18 for the replies of testdata/*.protocol")
 	differ = flag.Bool("differ", false, "write our replies below PostgreSQL's where they are not the same")
 )
 
 // TestProtocol plays scripts of messages against the real server and compares every
-// reply with what PostgreSQL 15 has answered: kinds, SQLSTATEs, messages, positions,
+// reply with what PostgreSQL 18 has answered: kinds, SQLSTATEs, messages, positions,
 // tags, shapes and rows.
 func TestProtocol(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.protocol")

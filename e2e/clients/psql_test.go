@@ -12,7 +12,7 @@ import (
 )
 
 // TestBackslash has psql describe a schema with \d and its like, and compares what
-// it prints with what it prints over PostgreSQL 15. The file has the form of the
+// it prints with what it prints over PostgreSQL 18. The file has the form of the
 // protocol scripts: the input lines of a scenario are psql's, the first scenario
 // makes the schema.
 func TestBackslash(t *testing.T) {
@@ -21,14 +21,14 @@ func TestBackslash(t *testing.T) {
 	all, err := readScenarios(path)
 	require.NoError(t, err)
 	if *record {
-		got := backslash(t, fastitest.StartPostgres(t), all)
+		got := backslash(t, fastitest.PostgresProgram("psql"), fastitest.StartPostgres(t), all)
 		for i, s := range all {
 			s.reply = got[i]
 		}
 		require.NoError(t, writeScenarios(path, all))
 		return
 	}
-	got := backslash(t, fastitest.Start(t, "--in-memory").DSN(), all)
+	got := backslash(t, fastitest.PostgresProgram("psql"), fastitest.Start(t, "--in-memory").DSN(), all)
 	for i, s := range all {
 		want := s.reply
 		if s.differ != nil {
@@ -48,15 +48,31 @@ func TestBackslash(t *testing.T) {
 	}
 }
 
+// TestBackslashOfOlderPsql runs the same commands with psql 15, which reads columns that PostgreSQL 18 has dropped.
+// None may fail, whichever version the client is told.
+func TestBackslashOfOlderPsql(t *testing.T) {
+	gotest.Slow(t)
+	all, err := readScenarios("testdata/backslash.psql")
+	require.NoError(t, err)
+	for _, version := range []string{"auto", "15"} {
+		dsn := withVersion(fastitest.Start(t, "--in-memory").DSN(), version)
+		got := backslash(t, fastitest.Postgres15Program("psql"), dsn, all)
+		for i, s := range all {
+			require.NotContains(t, strings.Join(got[i], "\n"), "ERROR", s.name)
+			require.Equal(t, len(s.reply) == 0, len(got[i]) == 0, s.name)
+		}
+	}
+}
+
 // backslash runs the scenarios in one psql and returns the lines of each, those of
 // stderr last, without empty ones and without blanks at their ends.
-func backslash(t *testing.T, dsn string, all []*scenario) [][]string {
+func backslash(t *testing.T, psql, dsn string, all []*scenario) [][]string {
 	const mark = "=== next"
 	var script strings.Builder
 	for _, s := range all {
 		script.WriteString(strings.Join(s.input, "\n") + "\n\\echo '" + mark + "'\n\\warn '" + mark + "'\n")
 	}
-	cmd := fastitest.Command(t, "psql", "-X", "-q", dsn)
+	cmd := fastitest.Command(t, psql, "-X", "-q", dsn)
 	var stdout, stderr strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(script.String()), &stdout, &stderr
 	require.NoError(t, cmd.Run(), "%s", &stderr)

@@ -19,9 +19,8 @@ func TestPythonDrivers(t *testing.T) {
 	}
 	for _, driver := range []string{"asyncpg", "psycopg"} {
 		t.Run(driver, func(t *testing.T) {
-			// Debian's packages are for this interpreter, not for another one on the PATH.
-			fastitest.NeedToSucceed(t, "/usr/bin/python3", "-c", "import "+driver)
-			out, err := fastitest.Command(t, "/usr/bin/python3", "testdata/use_"+driver+".py", start(t)).CombinedOutput()
+			fastitest.NeedToSucceed(t, fastitest.Tool("python"), "-c", "import "+driver)
+			out, err := fastitest.Command(t, fastitest.Tool("python"), "testdata/use_"+driver+".py", start(t)).CombinedOutput()
 			require.NoError(t, err, "%s\n(bash e2e/deps.sh installs the drivers)", out)
 			require.Equal(t, "ok\n", string(out))
 		})

@@ -35,7 +35,7 @@ import (
 //	---- fasti
 //	…
 //
-// A line that starts with # is a comment. The replies are PostgreSQL 15's, recorded
+// A line that starts with # is a comment. The replies are PostgreSQL 18's, recorded
 // with -record; those below "---- fasti", which are kept, are ours where we differ,
 // and a comment says why.
 //

@@ -4,8 +4,10 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"io"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -56,8 +58,17 @@ func TestCertificate(t *testing.T) {
 	connect()
 	require.Contains(t, printed(t, "", "psql", "-X", "-c", `\conninfo`, dsn), "SSL connection")
 
+	direct := dsn + "&sslnegotiation=direct"
+	require.Equal(t, "t\n", printed(t, "", fastitest.PostgresProgram("psql"), "-XAt", "-c", "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()", direct))
+	// A client that begins with TLS must name the protocol.
+	unnamed, err := tls.Dial("tcp", s.SQL, &tls.Config{InsecureSkipVerify: true})
+	require.NoError(t, err)
+	_, err = unnamed.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF)
+	_ = unnamed.Close() // the server has closed it already
+
 	// libpq binds the proof of the password to the certificate that it saw, the replaced one.
-	_, err := s.Connect(t).Exec(t.Context(), "CREATE USER app PASSWORD 'secret'")
+	_, err = s.Connect(t).Exec(t.Context(), "CREATE USER app PASSWORD 'secret'")
 	require.NoError(t, err)
 	for _, mode := range []string{"require", "disable"} {
 		bound := strings.Replace(dsn, "postgres@", "app:secret@", 1) + "&channel_binding=" + mode

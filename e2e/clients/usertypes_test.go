@@ -37,10 +37,10 @@ func TestUserTypesDump(t *testing.T) {
 	first, second, postgres := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN(), fastitest.StartPostgres(t)
 	restore(t, first, userTypes)
 	restore(t, postgres, "CREATE ROLE fasti SUPERUSER;"+dump(t, first))
-	restore(t, second, dump(t, postgres))
+	restore(t, second, dumpPostgres(t, postgres))
 	describe := func(dsn string) string {
 		script := "\\dD+\n\\dT\n\\d+ x_item\n\\d v_change\n\\d t_log\n\\d s_codes\nTABLE w_orders; TABLE t_log; TABLE s_codes;"
-		return printed(t, script, "psql", "-X", "-A", "-v", "ON_ERROR_STOP=1", dsn)
+		return printed(t, script, fastitest.PostgresProgram("psql"), "-X", "-A", "-v", "ON_ERROR_STOP=1", dsn)
 	}
 	want := describe(postgres)
 	require.Equal(t, want, describe(first))

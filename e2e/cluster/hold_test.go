@@ -79,3 +79,22 @@ func requireLevel16Refused(t *testing.T, s *fastitest.Server) {
 	}
 	require.NoDirExists(t, place)
 }
+
+// While the level is held, nothing is stored that the previous release would misread as a function or as a wider privilege.
+func TestHoldLevelOfAggregatesAndPrivileges(t *testing.T) {
+	conn := fastitest.Start(t, "--in-memory", "--hold-level").Connect(t)
+	_, err := conn.Exec(t.Context(), `CREATE ROLE top; CREATE ROLE clerk; GRANT top TO clerk WITH INHERIT TRUE, SET TRUE; ALTER ROLE clerk NOINHERIT;
+		ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO top; CREATE TABLE t (); GRANT ALL ON t TO clerk;
+		CREATE FUNCTION plus(int, int) RETURNS int RETURN $1 + $2`)
+	require.NoError(t, err)
+	for _, sql := range []string{
+		"CREATE AGGREGATE total(int) (SFUNC = plus, STYPE = int)", "GRANT MAINTAIN ON t TO top", "GRANT pg_maintain TO top",
+		"GRANT top TO clerk WITH INHERIT TRUE", "REVOKE SET OPTION FOR top FROM clerk",
+	} {
+		_, err := conn.Exec(t.Context(), sql)
+		require.ErrorContains(t, err, "SQLSTATE 0A000", sql)
+	}
+	var stored string
+	require.NoError(t, conn.QueryRow(t.Context(), "SELECT concat(relacl, pg_has_role('clerk', 'top', 'USAGE')) FROM pg_class WHERE relname = 't'").Scan(&stored))
+	require.Equal(t, "{postgres=arwdDxt/postgres,top=arwdDxt/postgres,clerk=arwdDxt/postgres}f", stored)
+}

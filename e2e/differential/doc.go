@@ -1,4 +1,4 @@
-// Package differential compares Fasti with PostgreSQL 15 on random queries over small random
+// Package differential compares Fasti with PostgreSQL 18 on random queries over small random
 // tables. The tables have columns of every type, with NULLs and extreme values. The queries use all
 // signatures of sql/function, joins, subqueries, grouping, windows and set operations.
 //

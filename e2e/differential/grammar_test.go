@@ -78,6 +78,9 @@ func compareSentence(sql string, want, got *result) verdict {
 		return same
 	case want.code == sqlerr.FeatureNotSupported:
 		return undefined
+	case strings.HasSuffix(got.message, "is only supported in to_char"), // TZ and OF in to_timestamp
+		strings.Contains(sql, "inf") && lacksInfiniteInterval(sql, got):
+		return listed
 	}
 	q := output{sql: sql, unsure: true}
 	for i, oid := range want.oids {

@@ -3,9 +3,12 @@ package fastitest
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/dejaq/fasti/internal/gotest"
 )
 
 // requireVariable names the environment variable that CI and make test-all set, so that no suite is
@@ -59,7 +62,7 @@ func NeedLinux(t testing.TB) {
 // Tool returns the path of a program that e2e/deps.sh installs below bin, or else its name for the PATH.
 func Tool(program string) string {
 	for _, folder := range []string{"tools", "tools-" + program} {
-		if path, err := exec.LookPath("../../bin/" + folder + "/bin/" + program); err == nil {
+		if path, err := exec.LookPath(filepath.Join(gotest.Root, "bin", folder, "bin", program)); err == nil {
 			return path
 		}
 	}

@@ -2,7 +2,6 @@ package fastitest
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -19,47 +18,39 @@ import (
 	"github.com/dejaq/fasti/internal/gotest"
 )
 
-// postgresBin is where Debian and Ubuntu put the programs of PostgreSQL 15.
-const postgresBin = "/usr/lib/postgresql/15/bin/"
+// postgres15Bin is where Debian and Ubuntu put the programs of PostgreSQL 15.
+const postgres15Bin = "/usr/lib/postgresql/15/bin/"
 
-// PostgresProgram returns the path of a program of PostgreSQL 15. The one on the PATH is a script
-// that may choose another version, and takes longer to start than most commands run.
-func PostgresProgram(name string) string { return postgresBin + name }
+// postgresBin returns where e2e/deps.sh puts the programs of PostgreSQL 18. It resolves links, because
+// the user postgres may have no access to the repository.
+func postgresBin() string {
+	bin := filepath.Join(gotest.Root, "bin", "postgres18", "bin")
+	if resolved, err := filepath.EvalSymlinks(bin); err == nil {
+		bin = resolved
+	}
+	return bin + "/"
+}
 
-// StartPostgres starts a PostgreSQL 15 of the test's own, with the configuration
+// PostgresProgram returns the path of a program of PostgreSQL 18.
+func PostgresProgram(name string) string { return postgresBin() + name }
+
+// Postgres15Program returns the path of a program of PostgreSQL 15, the oldest version whose tools are supported.
+func Postgres15Program(name string) string { return postgres15Bin + name }
+
+// StartPostgres starts a PostgreSQL 18 of the test's own, with the configuration
 // that initdb writes (fsync is on) and no TCP port, and returns a connection string
 // for pgx and psql. Text is ordered by bytes and has the letters of Unicode, as in
 // Fasti. It is gone when the test ends. Root may not run it: it runs as the user
 // postgres then. The flags are passed to the server.
 func StartPostgres(t testing.TB, flags ...string) (dsn string) {
 	t.Helper()
-	return startPostgres(t, postgresBin, initdb(), defaultPort, flags...)
+	return startPostgres(t, postgresBin(), initdb(), defaultPort, flags...)
 }
 
-// postgres18Bin returns where e2e/deps.sh puts the programs of PostgreSQL 18.
-func postgres18Bin() string { return filepath.Join(gotest.Root, "bin", "postgres18", "bin") + "/" }
-
-// Postgres18Program returns the path of a program of PostgreSQL 18.
-func Postgres18Program(name string) string { return postgres18Bin() + name }
-
-// CheckPostgres18 returns why StartPostgres18 cannot work on this machine, or nil.
-func CheckPostgres18() error {
-	path, err := filepath.EvalSymlinks(postgres18Bin() + "postgres")
-	if err != nil {
-		return fmt.Errorf("make deps installs PostgreSQL 18 only if micromamba is present: %w", err)
-	}
-	for ; os.Geteuid() == 0 && path != "/"; path = filepath.Dir(path) {
-		if info, err := os.Stat(path); err == nil && info.Mode()&0o001 == 0 {
-			return fmt.Errorf("the user postgres cannot run PostgreSQL 18, because it has no access to %s", path)
-		}
-	}
-	return nil
-}
-
-// StartPostgres18 is StartPostgres for PostgreSQL 18.
-func StartPostgres18(t testing.TB, flags ...string) (dsn string) {
+// StartPostgres15 is StartPostgres for PostgreSQL 15.
+func StartPostgres15(t testing.TB, flags ...string) (dsn string) {
 	t.Helper()
-	return startPostgres(t, postgres18Bin(), initdb(), defaultPort, flags...)
+	return startPostgres(t, postgres15Bin, initdb(), defaultPort, flags...)
 }
 
 // StartPostgresOnTCP is StartPostgres for clients that connect through loopback TCP.
@@ -67,7 +58,7 @@ func StartPostgresOnTCP(t testing.TB, flags ...string) (dsn string) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(FreeAddress(t))
 	require.NoError(t, err)
-	startPostgres(t, postgresBin, initdb(), port, append([]string{"-c", "listen_addresses=" + host}, flags...)...)
+	startPostgres(t, postgresBin(), initdb(), port, append([]string{"-c", "listen_addresses=" + host}, flags...)...)
 	return "host=" + host + " port=" + port + " user=postgres dbname=postgres sslmode=disable"
 }
 
@@ -78,7 +69,7 @@ func StartReplicatedPostgres(t testing.TB, flags ...string) (dsn string) {
 	dsn = StartPostgresOnTCP(t, append([]string{"-c", "synchronous_standby_names=ANY 1 (one, two)"}, flags...)...)
 	for _, name := range []string{"one", "two"} {
 		backup := []string{"pg_basebackup", "-d", dsn + " application_name=" + name, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}
-		startPostgres(t, postgresBin, backup, defaultPort, flags...)
+		startPostgres(t, postgresBin(), backup, defaultPort, flags...)
 	}
 	AwaitValue(t, dsn, "SELECT count(*)::text FROM pg_stat_replication WHERE sync_state = 'quorum'", "2")
 	return dsn

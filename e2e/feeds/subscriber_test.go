@@ -69,12 +69,7 @@ func startLoad(t *testing.T, dsns []string) (commits *atomic.Int64, stop func())
 // the serving node and the manager, each while a large transaction is partly applied. Every node leads groups.
 func TestSubscribers(t *testing.T) {
 	gotest.Slow(t)
-	subscribers := map[string]string{"pg15": fastitest.StartPostgres(t, subscriberFlags...)}
-	if err := fastitest.CheckPostgres18(); err != nil {
-		t.Run("pg18", func(t *testing.T) { t.Skip(err) })
-	} else {
-		subscribers["pg18"] = fastitest.StartPostgres18(t, subscriberFlags...)
-	}
+	subscribers := map[string]string{"pg15": fastitest.StartPostgres15(t, subscriberFlags...), "pg18": fastitest.StartPostgres(t, subscriberFlags...)}
 	fastitest.Parallel(t)
 	cluster := fastitest.StartCluster(t)
 	connect(t, cluster.DSN()).run(fastiOnly.ReplaceAllString(subscribedTables, "$1"), "CREATE PUBLICATION p FOR TABLE cpu, jobs, gate",

@@ -2,7 +2,7 @@
 //
 // A history is a random sequence of statements about tables, continuous aggregates (rollups), views,
 // functions, triggers, policies, roles and privileges, in two databases. A seed determines it. Each
-// statement runs on Fasti and on PostgreSQL 15, and both must return the same rows or both refuse.
+// statement runs on Fasti and on PostgreSQL 18, and both must return the same rows or both refuse.
 // An internal error or a panic always fails the test.
 //
 // PostgreSQL runs an equivalent of each statement that only Fasti has. A rollup is a plain view

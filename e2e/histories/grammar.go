@@ -33,7 +33,7 @@ var macros = map[string]string{
 	"in":      `{|<schema>.}`,
 	"cascade": `{|CASCADE}`,
 	"grantee": `{<role>|<role>|<role>|PUBLIC}`,
-	"rights":  `{ALL|ALL|SELECT|SELECT|INSERT|UPDATE|DELETE|SELECT, UPDATE|TRUNCATE, TRIGGER, REFERENCES}`,
+	"rights":  `{ALL|ALL|SELECT|SELECT|INSERT|UPDATE|DELETE|SELECT, UPDATE|TRUNCATE, TRIGGER, REFERENCES|MAINTAIN}`,
 	"secure":  `{||SECURITY DEFINER|SECURITY DEFINER SET search_path = <schema>, <schema2>}`,
 	"default": `{<number>|<pure>(<number>)|(nextval('<sequence>') * 0)|length(<enum.label>::<enum>::text) * 0|<number>::<domain>}`,
 	"columns": `n {int|int|int DEFAULT <default>|int CHECK (n <> 7)|<domain>}, s {text|text DEFAULT 'd'|varchar(30)}
@@ -229,6 +229,9 @@ var statements = []struct {
 		LANGUAGE plpgsql AS $$ BEGIN <target.write>; RETURN x; {|EXCEPTION WHEN OTHERS THEN IF SQLSTATE LIKE 'XX%' THEN RAISE; END IF; RETURN -1;} END $$}`},
 	{2, `CREATE FUNCTION <in><new.lister>(x int) RETURNS {SETOF <source> STABLE <secure> LANGUAGE sql AS $$ SELECT * FROM <source> $$|
 		TABLE (y int) STABLE <secure> BEGIN ATOMIC SELECT <source.value> FROM <source>; END}`},
+	{2, `CREATE OR REPLACE FUNCTION <schema>.plus(int, int) RETURNS int {|STRICT} {RETURN $1 + $2|LANGUAGE plpgsql AS 'BEGIN RETURN $1 + $2; END'};
+		CREATE OR REPLACE AGGREGATE <schema>.total(int) (SFUNC = <schema>.plus, STYPE = int {|, INITCOND = '1'} {|, FINALFUNC = <pure>}) &&
+		SELECT {<schema>.total({|DISTINCT} <table.n>)|<schema>.total(<table.n>) OVER (ORDER BY <table.n> {|RANGE 1 PRECEDING})} FROM <table>`},
 	{1, `ALTER FUNCTION {<reader>|<writer>|<action>} SECURITY {DEFINER|INVOKER}`},
 	{5, `CREATE FUNCTION <in><new.action>() RETURNS trigger <secure> LANGUAGE plpgsql AS $$ BEGIN
 		IF TG_LEVEL = 'STATEMENT' THEN IF pg_trigger_depth() = 1 AND TG_WHEN = 'AFTER' THEN {NULL|<table2.write>}; END IF; RETURN NULL; END IF;
@@ -246,7 +249,7 @@ var statements = []struct {
 	// Roles and privileges.
 	{1, createRole},
 	{1, `ALTER ROLE <role> {INHERIT|NOINHERIT|BYPASSRLS|NOBYPASSRLS|SET work_mem = '8MB'|RENAME TO <prefix>role<number>}`},
-	{2, `{GRANT {<role>|<role>|pg_read_all_data|pg_write_all_data} TO <role2> {|WITH ADMIN OPTION}|REVOKE <role> FROM <role2>}`},
+	{2, `{GRANT {<role>|<role>|pg_read_all_data|pg_write_all_data} TO <role2> {|WITH {ADMIN OPTION|INHERIT FALSE|SET FALSE}}|REVOKE {||SET OPTION FOR} <role> FROM <role2>}`},
 	{6, `GRANT {<rights>|<rights>|{SELECT|UPDATE|INSERT} (<relation.column>, <relation.column>)} ON <relation> TO {<grantee>|<role> WITH GRANT OPTION}`},
 	{3, `REVOKE {|||GRANT OPTION FOR} <rights> ON <relation> FROM <grantee> <cascade>`},
 	{2, `GRANT ALL ON {FUNCTION <function>|SEQUENCE <sequence>|TYPE <type>|SCHEMA <schema>|ALL {TABLES|SEQUENCES} IN SCHEMA <schema>} TO <grantee>`},

@@ -84,7 +84,7 @@ const auditQuery = `WITH s AS (SELECT oid, nspname, nspowner, nspacl FROM pg_nam
   WHERE attnum > 0 AND NOT attisdropped AND relkind IN ('r', 'v', 'm')
  UNION ALL SELECT nspname, concat_ws(' ', relname, polname, cardinality(polroles)), relowner, NULL FROM r JOIN pg_policy ON polrelid = r.oid
  UNION ALL SELECT nspname, concat_ws(' ', relname, tgname), relowner, NULL FROM r JOIN pg_trigger ON tgrelid = r.oid WHERE NOT tgisinternal
- UNION ALL SELECT nspname, concat_ws(' ', relname, conname), relowner, NULL FROM r JOIN pg_constraint ON conrelid = r.oid
+ UNION ALL SELECT nspname, concat_ws(' ', relname, conname), relowner, NULL FROM r JOIN pg_constraint ON conrelid = r.oid AND contype <> 'n'
  UNION ALL SELECT nspname, proname::text, proowner, coalesce(proacl, acldefault('f', proowner)) FROM pg_proc JOIN s ON s.oid = pronamespace
  UNION ALL SELECT nspname, typname::text, typowner, coalesce(typacl, acldefault('T', typowner)) FROM pg_type JOIN s ON s.oid = typnamespace
   WHERE typtype IN ('e', 'd')) o (nspname, name, owner, acl)`

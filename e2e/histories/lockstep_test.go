@@ -33,9 +33,7 @@ const (
 // what clients see after each step. With -nodes 3, each session is on another node.
 func TestLockStep(t *testing.T) {
 	gotest.Slow(t)
-	if err := fastitest.CheckPostgres18(); err != nil {
-		t.Skip(err)
-	}
+	fastitest.Need(t, fastitest.PostgresProgram("postgres"))
 	l := startLockStep(t)
 	failed, last := 0, *firstSeed
 	for last = range seeds(fixedPrograms) {
@@ -68,7 +66,7 @@ func startLockStep(t *testing.T) *lockStep {
 	// The servers run one small statement at a time, so further threads would only spin.
 	t.Setenv("GOMAXPROCS", "1")
 	// Autovacuum would take locks and transaction IDs at moments of its own.
-	oracle := fastitest.StartPostgres18(t, "-c", "fsync=off", "-c", "jit=off", "-c", "autovacuum=off", "-c", "log_min_messages=fatal")
+	oracle := fastitest.StartPostgres(t, "-c", "fsync=off", "-c", "jit=off", "-c", "autovacuum=off", "-c", "log_min_messages=fatal")
 	l := &lockStep{
 		cluster:  fastitest.StartNodes(t, make([]fastitest.NodeSpec, *nodeCount)...),
 		fasti:    &stage{t: t, isFasti: true},

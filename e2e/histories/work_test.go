@@ -32,11 +32,9 @@ var workData = []string{"g % 50, g * 7919 % 20011", "CASE WHEN g % 100 = 0 THEN 
 func TestNestedWork(t *testing.T) {
 	gotest.Slow(t)
 	fastitest.Parallel(t)
-	if err := fastitest.CheckPostgres18(); err != nil {
-		t.Skip(err)
-	}
+	fastitest.Need(t, fastitest.PostgresProgram("postgres"))
 	cluster := fastitest.StartNodes(t, make([]fastitest.NodeSpec, *nodeCount)...)
-	oracle := fastitest.StartPostgres18(t, "-c", "fsync=off", "-c", "jit=off", "-c", "max_parallel_workers_per_gather=0")
+	oracle := fastitest.StartPostgres(t, "-c", "fsync=off", "-c", "jit=off", "-c", "max_parallel_workers_per_gather=0")
 	theirs, ours := connect(t, oracle, "postgres"), connect(t, cluster.Nodes[*nodeCount-1].DSN(), "fasti")
 	both := func(statements ...string) {
 		mustRun(t, oracle, "postgres", statements...)

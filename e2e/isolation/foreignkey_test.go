@@ -191,7 +191,7 @@ func oneOfFamily(ctx context.Context, c *pgx.Conn, client, child, parent, what i
 		}
 	}
 	var pg *pgconn.PgError
-	if errors.As(err, &pg) && (pg.Code == "23503" || pg.Code == "40001" || pg.Code == "40P01") {
+	if errors.As(err, &pg) && (pg.Code == "23503" || pg.Code == "23001" || pg.Code == "40001" || pg.Code == "40P01") {
 		return nil
 	}
 	return err

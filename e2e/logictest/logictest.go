@@ -1,5 +1,5 @@
 // Package logictest runs files of SQL with expected results against the real
-// server. The results are recorded from PostgreSQL 15 (make slt-record), so that
+// server. The results are recorded from PostgreSQL 18 (make slt-record), so that
 // a file says what PostgreSQL does, not what somebody believes.
 //
 // # Format

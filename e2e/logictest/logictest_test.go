@@ -17,7 +17,7 @@ import (
 	"github.com/dejaq/fasti/internal/gotest"
 )
 
-var recordFlag = flag.Bool("record", false, "write the results of PostgreSQL 15 into the files")
+var recordFlag = flag.Bool("record", false, "write the results of PostgreSQL 18 into the files")
 
 var filesFlag = flag.String("files", "*", "pattern of the names of the files to run or to record, without .slt")
 
@@ -85,19 +85,30 @@ func runRecords(t *testing.T, dsn, file string, records []record, parameters map
 	return total
 }
 
-// TestRecord writes what PostgreSQL 15 answers into the files; with -record only.
+const dropRoles = `DO $$ DECLARE r regrole; BEGIN
+	FOR r IN SELECT oid FROM pg_roles WHERE oid >= 16384 ORDER BY oid DESC LOOP EXECUTE format('DROP OWNED BY %s CASCADE; DROP ROLE %1$s', r); END LOOP;
+END $$`
+
+// TestRecord writes what PostgreSQL 18 answers into the files; with -record only.
 // -run TestRecord/NAME records one file.
 func TestRecord(t *testing.T) {
 	if !*recordFlag {
 		t.Skip("writes files; run by make slt-record")
 	}
-	dsn := fastitest.StartPostgres(t)
+	dsn := fastitest.StartPostgres(t, "-c", "fsync=off")
 	for _, file := range files(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".slt"), func(t *testing.T) {
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
 			records, err := parse(string(text))
 			require.NoError(t, err, file)
+			// A file must not see the schemas, default privileges and roles of earlier ones.
+			admin := connect(t, dsn+" dbname=template1", nil)
+			for _, sql := range []string{"DROP DATABASE postgres (FORCE)", "CREATE DATABASE postgres", dropRoles} {
+				_, err = admin.Exec(t.Context(), sql).ReadAll()
+				require.NoError(t, err, sql)
+			}
+			require.NoError(t, admin.Close(t.Context())) // CREATE DATABASE needs template1 unused
 			c := connect(t, dsn, nil)
 			_, err = c.Exec(t.Context(), "DROP SCHEMA public CASCADE; CREATE SCHEMA public").ReadAll()
 			require.NoError(t, err)

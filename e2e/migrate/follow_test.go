@@ -164,14 +164,11 @@ func onBothVersions(t *testing.T, test func(t *testing.T, postgres, pgDump strin
 	fastitest.Need(t, fastitest.PostgresProgram("postgres"))
 	t.Run("15", func(t *testing.T) {
 		fastitest.Parallel(t)
-		test(t, fastitest.StartPostgres(t, flags...), fastitest.PostgresProgram("pg_dump"))
+		test(t, fastitest.StartPostgres15(t, flags...), fastitest.Postgres15Program("pg_dump"))
 	})
 	t.Run("18", func(t *testing.T) {
-		if err := fastitest.CheckPostgres18(); err != nil {
-			t.Skip(err)
-		}
 		fastitest.Parallel(t)
-		test(t, fastitest.StartPostgres18(t, flags...), fastitest.Postgres18Program("pg_dump"))
+		test(t, fastitest.StartPostgres(t, flags...), fastitest.PostgresProgram("pg_dump"))
 	})
 }
 

@@ -152,11 +152,14 @@ func TestFromPostgres(t *testing.T) {
 func testHosted(t *testing.T, p pair) {
 	p.source.run(t, `CREATE SCHEMA addons; CREATE EXTENSION "uuid-ossp" SCHEMA addons; CREATE SCHEMA shop; ALTER DATABASE hosted SET search_path = shop, addons;
 		CREATE ROLE operator_of_host; GRANT pg_checkpoint TO operator_of_host;
+		CREATE ROLE tenant; GRANT operator_of_host TO tenant WITH SET FALSE; GRANT pg_maintain TO tenant WITH INHERIT FALSE;
+		CREATE FUNCTION shop.plus(int, int) RETURNS int RETURN $1 + $2; CREATE AGGREGATE shop.total(int) (SFUNC = shop.plus, STYPE = int, INITCOND = '5');
 		GRANT EXECUTE ON FUNCTION pg_reload_conf(), addons.uuid_generate_v4() TO operator_of_host;
 		CREATE FUNCTION shop.twice(n int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 2 * n';
 		CREATE FUNCTION shop.is_small(n int) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN twice(n) < 10; END';
 		SET search_path = shop;
-		CREATE TABLE carts (id uuid DEFAULT addons.uuid_generate_v4() NOT NULL, n int CHECK (is_small(n))); INSERT INTO carts (n) VALUES (1)`)
+		CREATE TABLE carts (id uuid DEFAULT addons.uuid_generate_v4() NOT NULL, n int CHECK (is_small(n))); INSERT INTO carts (n) VALUES (1);
+		GRANT SELECT, MAINTAIN ON carts TO tenant`)
 	require.NotContains(t, p.migrate(t, 0, "--check"), "unsupported")
 
 	p.source.run(t, `CREATE FUNCTION size(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN area(box(point(0, 0), point(n, n))); END';
@@ -168,6 +171,8 @@ func testHosted(t *testing.T, p pair) {
 		require.Contains(t, checked, "unsupported: "+refused)
 	}
 	p.migrate(t, 0, "--skip-unsupported")
+	p.requireSame(t, "SELECT shop.total(n), has_table_privilege('tenant', 'shop.carts', 'MAINTAIN') FROM shop.carts",
+		"SELECT roleid::regrole::text, inherit_option, set_option FROM pg_auth_members WHERE member = 'tenant'::regrole ORDER BY 1")
 	p.requireSame(t, "TABLE shop.carts", "TABLE shop.fields", "SET search_path = shop; INSERT INTO carts (n) VALUES (2) RETURNING id IS NOT NULL")
 }
 
@@ -243,7 +248,7 @@ func testDifference(t *testing.T, p pair) {
 // testMaterialized checks that a materialized view moves without consent only if a refresh would not change it.
 func testMaterialized(t *testing.T, p pair) {
 	p.source.run(t, `CREATE TABLE prices AS SELECT 1 AS n; CREATE MATERIALIZED VIEW yesterday AS TABLE prices; DELETE FROM prices;
-		INSERT INTO prices VALUES (2); CREATE FUNCTION top() RETURNS int LANGUAGE sql AS 'SELECT max(n) FROM prices';
+		INSERT INTO prices VALUES (2); CREATE FUNCTION top() RETURNS int LANGUAGE sql AS 'SELECT max(n) FROM public.prices';
 		CREATE MATERIALIZED VIEW "100% today" (best) AS SELECT top(); ALTER DATABASE stale SET timezone = 'Asia/Tokyo';
 		SET timezone = 'Asia/Tokyo'; CREATE MATERIALIZED VIEW local_today AS SELECT timestamptz '2024-01-01 23:00+00'::date`)
 	for _, out := range []string{p.migrate(t, 1, "--check"), p.migrate(t, 1)} {
@@ -278,12 +283,12 @@ func testDetails(t *testing.T, p pair) {
 	const options = "keepalives=1 keepalives_idle=30 gssencmode=disable tcp_user_timeout=1000"
 	p.source.dsn += " " + options
 	p.target.dsn += "&" + strings.ReplaceAll(options, " ", "&")
-	require.NotContains(t, p.migrate(t, 0, "--check"), "stems")
+	require.Contains(t, p.migrate(t, 0, "--check"), `the source stems "added" as 'add':1, and Fasti as 'ad':1`)
 
 	p.source.run(t, "UPDATE rain SET mm = mm + 0.1 WHERE i = 1")
 	p.source.dsn += " options='-c default_text_search_config=pg_catalog.german'"
 	out := p.migrate(t, 1, "--check")
 	require.Contains(t, out, "unsupported: stored rows of materialized view public.totals")
-	require.Contains(t, out, "searches can miss words in public.notes.stored")
+	require.Contains(t, out, "searches can miss words in public.notes.stored, because the source stems words with the configuration pg_catalog.german")
 	require.NotContains(t, out, "derived")
 }

@@ -35,7 +35,7 @@ func itemsOf(list string) string {
 var clusterQueries = []query{
 	{"role", both, `SELECT rolname, rolsuper, rolinherit, rolcreaterole, rolcreatedb, rolcanlogin, rolbypassrls, rolconnlimit,
 		rolpassword, rolvaliduntil, shobj_description(oid, 'pg_authid') FROM pg_authid`},
-	{"membership", both, `SELECT roleid::regrole, member::regrole, admin_option FROM pg_auth_members`},
+	{"membership", both, `SELECT roleid::regrole, member::regrole, admin_option, inherit_option, set_option FROM pg_auth_members`},
 	{"database", both, `SELECT datname, datdba::regrole, datistemplate, datconnlimit, ` + privileges("datacl", "'d'", "datdba") + `
 		FROM pg_database WHERE datallowconn`},
 	{"setting", both, `SELECT datname, setrole::regrole, unnest(setconfig) FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase`},
@@ -69,8 +69,10 @@ var databaseQueries = []query{
 		` + privileges("typacl", "'T'", "typowner") + ` FROM pg_type WHERE typcategory <> 'A' AND typnamespace IN ` + userSchemas},
 	{"enum", both, `SELECT enumtypid::regtype, array_agg(enumlabel::text ORDER BY enumsortorder)
 		FROM pg_enum JOIN pg_type t ON t.oid = enumtypid WHERE typnamespace IN ` + userSchemas + ` GROUP BY enumtypid`},
-	{"function", both, `SELECT pg_get_functiondef(oid), proowner::regrole, ` + privileges("proacl", "'f'", "proowner") + `
+	{"function", both, `SELECT CASE prokind WHEN 'a' THEN oid::regprocedure::text ELSE pg_get_functiondef(oid) END, proowner::regrole, ` + privileges("proacl", "'f'", "proowner") + `
 		FROM pg_proc WHERE pronamespace IN ` + userSchemas},
+	{"aggregate", both, `SELECT aggfnoid::regprocedure, aggtransfn::regprocedure, aggfinalfn::regprocedure, aggfinalextra, aggtranstype::regtype, agginitval
+		FROM pg_aggregate JOIN pg_proc ON oid = aggfnoid WHERE pronamespace IN ` + userSchemas},
 	{"trigger", both, `SELECT pg_get_triggerdef(oid), tgenabled FROM pg_trigger WHERE tgrelid IN ` + userRelations},
 	{"policy", both, `SELECT schemaname, tablename, policyname, permissive, cmd, qual, with_check, ` + itemsOf("roles") + `
 		FROM pg_policies WHERE schemaname !~ '^pg_'`},

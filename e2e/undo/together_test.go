@@ -65,7 +65,7 @@ func testReassigned(c client) {
 	c.expect("heir", "RESET ROLE", "DROP ROLE leaver", "SET ROLE heir", "SELECT former_owner FROM fasti.kept_tables")
 	require.Empty(c.t, c.noticesOf("SELECT fasti.undrop('t')"))
 	c.expect("1 2", "INSERT INTO t DEFAULT VALUES", "SELECT id FROM t ORDER BY 1")
-	c.expect("{heir=arwdDxt/heir,=r/heir}", "SELECT relacl FROM pg_class WHERE relname = 't'")
+	c.expect("{heir=arwdDxtm/heir,=r/heir}", "SELECT relacl FROM pg_class WHERE relname = 't'")
 }
 
 // TestPrometheusSchema drops the endpoint's schema, which has an empty table and a trigger, and writes to it again.

@@ -55,6 +55,7 @@ var fixed = func() []*schema.Object {
 		predefined(schema.DatabaseOwner, "pg_database_owner"),
 		predefined(schema.ReadAllData, "pg_read_all_data"),
 		predefined(schema.WriteAllData, "pg_write_all_data"),
+		predefined(schema.MaintainAll, "pg_maintain"),
 		{ID: schema.FirstDatabase, Kind: schema.DatabaseObject, Name: DefaultDatabase},
 		{ID: schema.BootstrapRole, Kind: schema.RoleObject, Name: "postgres", Role: superuser()},
 		{ID: schema.FastiRole, Kind: schema.RoleObject, Name: "fasti", Role: superuser()},

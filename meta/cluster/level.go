@@ -63,6 +63,12 @@ const (
 	LevelNotifyTurns = 17
 	// LevelResourceLabels adds the label otel_resource to series. An earlier release would store the same counters in other series.
 	LevelResourceLabels = 17
+	// LevelMembershipOptions lets a membership have its own INHERIT and SET. An earlier release would grant both.
+	LevelMembershipOptions = 17
+	// LevelMaintain adds the privilege MAINTAIN and the role pg_maintain. An earlier release could not revoke them.
+	LevelMaintain = 17
+	// LevelAggregates allows CREATE AGGREGATE. An earlier release would take the aggregate for a function.
+	LevelAggregates = 17
 )
 
 // Levels is the range of levels that a program supports.

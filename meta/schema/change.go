@@ -75,6 +75,10 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 		if o.Sequence != nil {
 			set(&o.Sequence.OwnerTable)
 		}
+		if f := o.Function; f != nil && f.Aggregate != nil {
+			set(&f.Aggregate.Transition.ID)
+			set(&f.Aggregate.Final.ID)
+		}
 		if o.Role != nil {
 			for i := range o.Role.Members {
 				set(&o.Role.Members[i].Role)

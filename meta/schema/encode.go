@@ -554,6 +554,9 @@ func (m *Member) fields(c *codec) {
 	unsigned(c, 1, &m.Role)
 	unsigned(c, 2, &m.Grantor)
 	c.flag(3, &m.Admin)
+	c.flag(4, &m.DeniesSet)
+	c.flag(5, &m.HasOwnInherit)
+	c.flag(6, &m.Inherit)
 }
 
 func (f *Function) fields(c *codec) {
@@ -574,6 +577,23 @@ func (f *Function) fields(c *codec) {
 		f.Rows = math.Float32frombits(rows)
 	}
 	c.texts(10, &f.Settings)
+	optional(c, 11, &f.Aggregate, (*Aggregate).fields)
+}
+
+func (a *Aggregate) fields(c *codec) {
+	if state := (Column{Type: a.State}); c.message(1, state.fields) {
+		a.State = state.Type
+	}
+	c.message(2, a.Transition.fields)
+	c.message(3, a.Final.fields)
+	c.flag(4, &a.FinalExtra)
+	c.flag(5, &a.HasInitial)
+	c.text(6, &a.Initial)
+}
+
+func (s *SupportFunction) fields(c *codec) {
+	unsigned(c, 1, &s.ID)
+	c.text(2, &s.Builtin)
 }
 
 // A parameter is stored as a Column with one more field.

@@ -37,11 +37,11 @@ type Param struct {
 	Default string
 }
 
-// Function is the definition of a function or procedure. Several FunctionObjects can have one
+// Function is the definition of a function, procedure or aggregate. Several FunctionObjects can have one
 // name if the types of their input parameters differ.
 type Function struct {
 	Procedure bool
-	Language  string // "sql" or "plpgsql"
+	Language  string // "sql" or "plpgsql", and "internal" for an aggregate
 	Params    []Param
 	// Result is the declared result, or the type of one row if ReturnsSet. It is record if there are
 	// several output parameters, and void for a procedure without any.
@@ -57,6 +57,27 @@ type Function struct {
 	Cost, Rows                         float32
 	// Settings are the SET clauses, as "name=value".
 	Settings []string
+	// Aggregate is set for an aggregate, which has no Body.
+	Aggregate *Aggregate
+}
+
+// Aggregate says how a user-defined aggregate is computed. Object.Depends lists its user-defined functions.
+type Aggregate struct {
+	State types.Type
+	// Transition computes the next state from a state and the arguments. Final computes the result from
+	// the last state, and is zero if that state is the result.
+	Transition, Final SupportFunction
+	// FinalExtra passes Final a NULL for each argument, from which a polymorphic result gets its type.
+	FinalExtra bool
+	// Initial is the text of the first state. Without HasInitial, the first state is NULL.
+	HasInitial bool
+	Initial    string
+}
+
+// SupportFunction is a function that an aggregate calls: a user-defined one by its ID, or a built-in one by its name.
+type SupportFunction struct {
+	ID      ObjectID
+	Builtin string
 }
 
 // Inputs returns the parameters that a caller passes, in order.
@@ -69,12 +90,15 @@ func (f *Function) Outputs() []Param {
 	return slices.DeleteFunc(slices.Clone(f.Params), func(p Param) bool { return !p.Mode.IsOutput() })
 }
 
-// EachType calls visit with the type of each parameter and of the result.
+// EachType calls visit with the type of each parameter, of the result and of an aggregate's state.
 func (f *Function) EachType(visit func(*types.Type)) {
 	for i := range f.Params {
 		visit(&f.Params[i].Type)
 	}
 	visit(&f.Result)
+	if f.Aggregate != nil {
+		visit(&f.Aggregate.State)
+	}
 }
 
 // Overload returns the text that tells o apart from other objects of its kind and name. It is
@@ -107,6 +131,9 @@ func (f *Function) clone() *Function {
 	}
 	c := *f
 	c.Params, c.Settings = slices.Clone(f.Params), slices.Clone(f.Settings)
+	if f.Aggregate != nil {
+		c.Aggregate = new(*f.Aggregate)
+	}
 	return &c
 }
 

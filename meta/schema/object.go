@@ -31,6 +31,7 @@ const (
 	DatabaseOwner   ObjectID = 6171
 	ReadAllData     ObjectID = 6181
 	WriteAllData    ObjectID = 6182
+	MaintainAll     ObjectID = 6337
 )
 
 // NewID is the smallest placeholder of an object that a Change creates: the
@@ -50,7 +51,7 @@ const (
 	// DefaultsObject is a list of default privileges: what objects of a kind get when a
 	// role, its owner, makes them, anywhere or in the namespace that it depends on.
 	DefaultsObject
-	// FunctionObject is a function or a procedure.
+	// FunctionObject is a function, a procedure or an aggregate.
 	FunctionObject
 	// JobObject is a job of add_job. It runs as its owner, and calls the one function that it depends on.
 	JobObject
@@ -225,6 +226,18 @@ const LockedPassword = "!"
 type Member struct {
 	Role, Grantor ObjectID
 	Admin         bool
+	// DeniesSet says that the member may not use SET ROLE through this grant.
+	DeniesSet bool
+	// HasOwnInherit says that Inherit replaces the attribute of the member's role; see Role.Inherits.
+	HasOwnInherit, Inherit bool
+}
+
+// Inherits reports whether r gets the privileges of a role through one of its memberships.
+func (r *Role) Inherits(m Member) bool {
+	if m.HasOwnInherit {
+		return m.Inherit
+	}
+	return r.Inherit
 }
 
 // Clone returns a copy of o that shares nothing with it.

@@ -16,10 +16,11 @@ const (
 	Create
 	CreateTemp
 	Connect
+	Maintain
 )
 
 // letters are those of aclitem, by bit.
-const letters = "arwdDxtXUCTc"
+const letters = "arwdDxtXUCTcm"
 
 // String writes the set as aclitem does.
 func (p Privilege) String() string {
@@ -34,7 +35,7 @@ func (p Privilege) String() string {
 
 // What an owner has on a new object of each kind.
 const (
-	TablePrivileges     = Insert | Select | Update | Delete | Truncate | References | CreateTrigger
+	TablePrivileges     = Insert | Select | Update | Delete | Truncate | References | CreateTrigger | Maintain
 	ColumnPrivileges    = Insert | Select | Update | References
 	SequencePrivileges  = Usage | Select | Update
 	NamespacePrivileges = Usage | Create

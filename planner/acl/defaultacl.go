@@ -51,8 +51,8 @@ func (b *binder) defaultPrivileges(s *ast.DefaultPrivileges) (*bound.Statement, 
 		if err != nil {
 			return nil, err
 		}
-		if !privilege.Member(b.View(), b.User(), o.ID) {
-			return nil, resolve.PermissionError("must be member of role \"%s\"", o.Name)
+		if !privilege.Inherits(b.View(), b.User(), o.ID) {
+			return nil, resolve.PermissionError("permission denied to change default privileges")
 		}
 		roles = append(roles, o.ID)
 	}
@@ -124,9 +124,11 @@ func (g *grants) setDefault(role, space schema.ObjectID, kind defaultKind) error
 			return err
 		}
 	}
+	t.ACL = storable(g.Resolver, t.ACL)
 	privilege.Sort(t.ACL)
 	privilege.Sort(plain)
-	switch same := slices.Equal(t.ACL, plain); {
+	// An owner has MAINTAIN even if its entry lacks it.
+	switch same := slices.Equal(privilege.WithoutMaintain(t.ACL), privilege.WithoutMaintain(plain)); {
 	case same && old != nil:
 		g.change.Plan.Change.Drop = append(g.change.Plan.Change.Drop, old.ID)
 	case same:
@@ -172,5 +174,5 @@ func Default(r *resolve.Resolver, kind string, owner schema.ObjectID, namespace 
 	if len(t.ACL)+len(local) == 0 {
 		return nil
 	}
-	return privilege.Merged(t, local)
+	return storable(r, privilege.Merged(t, local))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -17,9 +18,21 @@ func privilegeNamed(name string) (schema.Privilege, bool) {
 	p, ok := map[string]schema.Privilege{
 		"insert": schema.Insert, "select": schema.Select, "update": schema.Update, "delete": schema.Delete, "truncate": schema.Truncate,
 		"references": schema.References, "trigger": schema.CreateTrigger, "execute": schema.Execute, "usage": schema.Usage, "create": schema.Create,
-		"temporary": schema.CreateTemp, "temp": schema.CreateTemp, "connect": schema.Connect,
+		"temporary": schema.CreateTemp, "temp": schema.CreateTemp, "connect": schema.Connect, "maintain": schema.Maintain,
 	}[name]
 	return p, ok
+}
+
+func requireMaintain(r *resolve.Resolver) error {
+	return r.RequireLevel(cluster.LevelMaintain, "the privilege MAINTAIN")
+}
+
+// storable returns a list as the cluster's level lets it be stored. ALL and the owner's entry would include MAINTAIN.
+func storable(r *resolve.Resolver, list []schema.Grant) []schema.Grant {
+	if requireMaintain(r) != nil {
+		return privilege.WithoutMaintain(list)
+	}
+	return list
 }
 
 // grants is a GRANT or REVOKE on objects while it is bound.
@@ -112,8 +125,8 @@ func (g *grants) split() error {
 	for _, x := range g.Privileges {
 		p, ok := privilegeNamed(x.Name)
 		switch {
-		case x.Name == "maintain" && x.Cols == nil && of.Kind == "table":
-			g.st.Notice("privilege MAINTAIN has no effect: only its owner can maintain a table")
+		case p == schema.Maintain && !g.Revoke && requireMaintain(g.Resolver) != nil:
+			return requireMaintain(g.Resolver)
 		case !ok:
 			return sqlerr.New(sqlerr.SyntaxError, "unrecognized privilege type \"%s\"", x.Name)
 		case x.Cols != nil && g.Kind != "TABLE":
@@ -378,5 +391,6 @@ func (g *grants) apply(t privilege.Target, p schema.Privilege, all bool, relatio
 			return err
 		}
 	}
+	*list = storable(g.Resolver, *list)
 	return nil
 }

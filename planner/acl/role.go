@@ -7,8 +7,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 	"github.com/dejaq/fasti/sql/value"
@@ -31,6 +29,12 @@ func (b *binder) newRoleName(name string) error {
 	return nil
 }
 
+// onlyRolesWith refuses a statement about a role, such as "create", because its action needs an attribute.
+func onlyRolesWith(attribute, verb, action string) error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to %s role", verb).
+		WithDetail("Only roles with the %s attribute may %s.", attribute, action)
+}
+
 // createRole binds CREATE ROLE, USER and GROUP.
 func (b *binder) createRole(s *ast.CreateRole) (*bound.Statement, error) {
 	c := bound.NewChange(b.View())
@@ -42,13 +46,13 @@ func (b *binder) createRole(s *ast.CreateRole) (*bound.Statement, error) {
 	switch {
 	case b.IsSuperuser():
 	case r.Superuser:
-		return nil, resolve.PermissionError("must be superuser to create superusers")
+		return nil, onlyRolesWith("SUPERUSER", "create", "create roles with the SUPERUSER attribute")
 	case r.Replication:
-		return nil, resolve.PermissionError("must be superuser to create replication users")
+		return nil, onlyRolesWith("SUPERUSER", "create", "create roles with the REPLICATION attribute")
 	case r.BypassRLS:
-		return nil, resolve.PermissionError("must be superuser to create bypassrls users")
+		return nil, onlyRolesWith("SUPERUSER", "create", "create roles with the BYPASSRLS attribute")
 	case !b.CanCreateRoles():
-		return nil, resolve.PermissionError("permission denied to create role")
+		return nil, onlyRolesWith("CREATEROLE", "create", "create roles")
 	}
 	if s.IfNotExists && b.View().Object(schema.RoleObject, "", s.Name) != nil {
 		st.Notice("role \"%s\" already exists, skipping", s.Name)
@@ -66,11 +70,11 @@ func (b *binder) createRole(s *ast.CreateRole) (*bound.Statement, error) {
 				return nil, err
 			}
 			if x.Kind == "IN ROLE" {
-				if err = g.may(other); err == nil {
-					err = g.add(other, o, false)
+				if err = g.may("grant", other); err == nil {
+					err = g.add(other, o, ast.MembershipOptions{})
 				}
 			} else {
-				err = g.add(o, other, x.Kind == "ADMIN")
+				err = g.add(o, other, ast.MembershipOptions{Admin: map[string]*bool{"ADMIN": new(true)}[x.Kind]})
 			}
 			if err != nil {
 				return nil, err
@@ -192,15 +196,15 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 		for _, name := range s.Options[0].Roles {
 			member, err := b.LookupRole(name)
 			if err == nil {
-				err = g.may(o)
+				err = g.may("alter", o)
 			}
 			if err != nil {
 				return nil, err
 			}
 			if kind == "ADD USER" {
-				err = g.add(o, member, false)
+				err = g.add(o, member, ast.MembershipOptions{})
 			} else {
-				err = g.remove(o, member, false)
+				err = g.remove(o, member, ast.MembershipOptions{})
 			}
 			if err != nil {
 				return nil, err
@@ -221,13 +225,20 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 	switch {
 	case b.IsSuperuser():
 	case o.Role.Superuser || sets("SUPERUSER"):
-		return nil, resolve.PermissionError("must be superuser to alter superuser roles or change superuser attribute")
+		return nil, onlyRolesWith("SUPERUSER", "alter", "alter roles with the SUPERUSER attribute, or change it")
 	case o.Role.Replication || sets("REPLICATION"):
-		return nil, resolve.PermissionError("must be superuser to alter replication roles or change replication attribute")
+		return nil, onlyRolesWith("SUPERUSER", "alter", "alter roles with the REPLICATION attribute, or change it")
 	case sets("BYPASSRLS"):
-		return nil, resolve.PermissionError("must be superuser to change bypassrls attribute")
+		return nil, onlyRolesWith("SUPERUSER", "alter", "change the BYPASSRLS attribute")
 	case !b.CanCreateRoles() && (!onlyPassword || o.ID != b.User()):
-		return nil, resolve.PermissionError("permission denied")
+		return nil, onlyRolesWith("CREATEROLE", "alter", "alter roles")
+	}
+	// The attribute INHERIT is only the default for later grants, so existing memberships keep the old one.
+	// Until the cluster's level allows that, they follow the attribute.
+	if n.Role.Inherit != o.Role.Inherit && b.requireMembershipOptions() == nil {
+		for i, m := range n.Role.Members {
+			setInherit(n.Role, &n.Role.Members[i], o.Role.Inherits(m))
+		}
 	}
 	// Whoever gives fasti a password takes the node for closed, and may not know of the second superuser.
 	if other := b.View().ObjectByID(schema.BootstrapRole); o.ID == schema.FastiRole && sets("PASSWORD") && other.Role.Login && other.Role.Password == "" {
@@ -252,9 +263,9 @@ func (b *binder) renameRole(c *bound.Change, o *schema.Object, to string) error 
 	switch {
 	case b.IsSuperuser():
 	case o.Role.Superuser:
-		return resolve.PermissionError("must be superuser to rename superusers")
+		return onlyRolesWith("SUPERUSER", "rename", "rename roles with the SUPERUSER attribute")
 	case !b.CanCreateRoles():
-		return resolve.PermissionError("permission denied to rename role")
+		return onlyRolesWith("CREATEROLE", "rename", "rename roles")
 	}
 	c.Object(o).Name = to
 	return nil
@@ -263,7 +274,7 @@ func (b *binder) renameRole(c *bound.Change, o *schema.Object, to string) error 
 // dropRole binds DROP ROLE.
 func (b *binder) dropRole(s *ast.Drop) (*bound.Statement, error) {
 	if !b.CanCreateRoles() {
-		return nil, resolve.PermissionError("permission denied to drop role")
+		return nil, onlyRolesWith("CREATEROLE", "drop", "drop roles")
 	}
 	c := bound.NewChange(b.View())
 	st := c.Statement("DROP ROLE")
@@ -285,7 +296,7 @@ func (b *binder) dropRole(s *ast.Drop) (*bound.Statement, error) {
 		case o.ID == b.SessionUser():
 			return nil, sqlerr.New(sqlerr.ObjectInUse, "session user cannot be dropped")
 		case o.Role.Superuser && !b.IsSuperuser():
-			return nil, resolve.PermissionError("must be superuser to drop superusers")
+			return nil, onlyRolesWith("SUPERUSER", "drop", "drop roles with the SUPERUSER attribute")
 		case o.ID == schema.BootstrapRole, strings.HasPrefix(name, "pg_"):
 			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop role %s because it is required by the database system", name)
 		}
@@ -315,142 +326,4 @@ func (b *binder) dropRole(s *ast.Drop) (*bound.Statement, error) {
 		}
 	}
 	return st, nil
-}
-
-// granting changes who belongs to a role.
-type granting struct {
-	*binder
-	change  *bound.Change
-	st      *bound.Statement
-	grantor schema.ObjectID
-}
-
-// grantRole binds GRANT and REVOKE of roles.
-func (b *binder) grantRole(s *ast.Grant) (*bound.Statement, error) {
-	c := bound.NewChange(b.View())
-	st := c.Statement(map[bool]string{false: "GRANT ROLE", true: "REVOKE ROLE"}[s.Revoke])
-	g := granting{binder: b, change: c, st: st, grantor: b.User()}
-	if s.GrantedBy != "" {
-		o, err := b.LookupRole(s.GrantedBy)
-		if err != nil {
-			return nil, err
-		}
-		g.grantor = o.ID
-	}
-	var members []*schema.Object
-	for _, name := range s.Grantees {
-		o, err := b.LookupRole(name)
-		if err != nil {
-			return nil, err
-		}
-		members = append(members, o)
-	}
-	for _, p := range s.Privileges {
-		if p.Cols != nil {
-			return nil, sqlerr.New(sqlerr.InvalidGrantOperation, "column names cannot be included in GRANT/REVOKE ROLE")
-		}
-		role, err := b.LookupRole(p.Name)
-		if err != nil {
-			return nil, err
-		}
-		if err := g.may(role); err != nil {
-			return nil, err
-		}
-		for _, m := range members {
-			switch {
-			case s.Revoke:
-				err = g.remove(role, m, s.Option)
-			case s.Inherit != nil && *s.Inherit != m.Role.Inherit:
-				err = sqlerr.NotSupported("a membership whose INHERIT differs from that of role \"%s\"", m.Name).
-					WithHint("Use ALTER ROLE with INHERIT or NOINHERIT, which applies to all memberships of the role.")
-			default:
-				if err = g.add(role, m, s.Option); err == nil && s.DropsAdmin {
-					err = g.remove(role, m, true)
-				}
-			}
-			if err != nil {
-				return nil, err
-			}
-		}
-	}
-	return st, nil
-}
-
-// may checks that the current role may change who belongs to role.
-func (g granting) may(role *schema.Object) error {
-	switch {
-	case role.Role.Superuser && !g.IsSuperuser():
-		return resolve.PermissionError("must be superuser to alter superusers")
-	case !role.Role.Superuser && !g.CanCreateRoles() && !privilege.Admin(g.View(), g.User(), role.ID):
-		return resolve.PermissionError("must have admin option on role \"%s\"", role.Name)
-	case g.grantor != g.User() && !g.IsSuperuser():
-		return resolve.PermissionError("must be superuser to set grantor")
-	}
-	return nil
-}
-
-// current is a role as the change leaves it.
-func (g granting) current(id schema.ObjectID) *schema.Object {
-	if o := g.change.Objects[id]; o != nil {
-		return o
-	}
-	return g.View().ObjectByID(id)
-}
-
-// belongs reports whether the change makes member belong to role.
-func (g granting) belongs(member, role schema.ObjectID) bool {
-	list := []schema.ObjectID{member}
-	for i := 0; i < len(list); i++ {
-		if list[i] == role {
-			return true
-		}
-		for _, m := range g.current(list[i]).Role.Members {
-			if !slices.Contains(list, m.Role) {
-				list = append(list, m.Role)
-			}
-		}
-	}
-	return false
-}
-
-// add makes member a member of role.
-func (g granting) add(role, member *schema.Object, admin bool) error {
-	if role.ID == schema.DatabaseOwner {
-		return sqlerr.New(sqlerr.InternalError, "role \"%s\" cannot have explicit members", role.Name)
-	}
-	if g.belongs(role.ID, member.ID) {
-		return sqlerr.New(sqlerr.InvalidGrantOperation, "role \"%s\" is a member of role \"%s\"", role.Name, member.Name)
-	}
-	have := g.current(member.ID)
-	i := slices.IndexFunc(have.Role.Members, func(m schema.Member) bool { return m.Role == role.ID })
-	switch {
-	case i >= 0 && (!admin || have.Role.Members[i].Admin):
-		g.st.Notice("role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)
-	case i >= 0:
-		n := g.change.Object(member)
-		n.Role.Members[i].Admin, n.Role.Members[i].Grantor = true, g.grantor
-	default:
-		n := g.change.Object(member)
-		n.Role.Members = append(n.Role.Members, schema.Member{Role: role.ID, Grantor: g.grantor, Admin: admin})
-	}
-	return nil
-}
-
-// remove ends a membership, or with option takes only its admin option.
-func (g granting) remove(role, member *schema.Object, option bool) error {
-	have := g.current(member.ID)
-	i := slices.IndexFunc(have.Role.Members, func(m schema.Member) bool { return m.Role == role.ID })
-	if i < 0 {
-		w := sqlerr.New(sqlerr.Warning, "role \"%s\" is not a member of role \"%s\"", member.Name, role.Name)
-		w.Severity = "WARNING"
-		g.st.Notices = append(g.st.Notices, w)
-		return nil
-	}
-	n := g.change.Object(member)
-	if option {
-		n.Role.Members[i].Admin = false
-	} else {
-		n.Role.Members = slices.Delete(n.Role.Members, i, i+1)
-	}
-	return nil
 }

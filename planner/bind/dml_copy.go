@@ -39,9 +39,9 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 			return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot copy from partitioned table \"%s\"", t.Name).
 				WithHint("Try the COPY (SELECT ...) TO variant.")
 		}
-		if t.Materialized != nil {
-			return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot copy from materialized view \"%s\"", t.Name).
-				WithHint("Try the COPY (SELECT ...) TO variant.")
+		if t.Materialized != nil && !t.Materialized.Populated {
+			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot copy from unpopulated materialized view \"%s\"", t.Name).
+				WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 		}
 		cols, err := copyColumns(t, s.Cols)
 		if err != nil {

@@ -87,7 +87,7 @@ func throughView(view *catalog.View, o *schema.Object, above ...schema.ObjectID)
 		kind function.Kind
 		name string
 	}{{function.Aggregate, "aggregate"}, {function.Window, "window"}, {function.SetReturning, "set-returning"}} {
-		if slices.ContainsFunc(computed, func(e ast.Expr) bool { return callsKind(e, of.kind) }) {
+		if slices.ContainsFunc(computed, func(e ast.Expr) bool { return callsKind(view, o, e, of.kind) }) {
 			return no("Views that return " + of.name + " functions are not automatically updatable.")
 		}
 	}
@@ -123,8 +123,8 @@ func throughView(view *catalog.View, o *schema.Object, above ...schema.ObjectID)
 	return v, refusal{}
 }
 
-// callsKind reports whether e calls a function of a kind, outside subqueries.
-func callsKind(e ast.Expr, kind function.Kind) bool {
+// callsKind reports whether e, an expression of the view o, calls a function of a kind outside subqueries.
+func callsKind(view *catalog.View, o *schema.Object, e ast.Expr, kind function.Kind) bool {
 	found := false
 	ast.Walk(e, func(n any) bool {
 		switch n := n.(type) {
@@ -137,6 +137,10 @@ func callsKind(e ast.Expr, kind function.Kind) bool {
 				found = found || kind == function.Window
 			case kind == function.Aggregate:
 				_, aggregate := function.Exists(name)
+				if ref := (&viewing{refs: o.View.Refs}).find(n.Name.Pos); ref != nil {
+					called := view.ObjectByID(ref.ID)
+					aggregate = called != nil && called.Function != nil && called.Function.Aggregate != nil
+				}
 				found = found || aggregate
 			default:
 				found = found || function.Has(name, kind)

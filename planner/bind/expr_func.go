@@ -74,6 +74,8 @@ func qualifiedName(err error, n ast.Name) error {
 func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	if c, err := b.resolveRoutine(e, sc, false); err != nil {
 		return nil, err
+	} else if c != nil && c.aggregate != nil {
+		return b.aggregateValue(c.aggregate, e, sc)
 	} else if c != nil {
 		return b.routineValue(c, e, sc)
 	}
@@ -111,7 +113,7 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	case name == "grouping" && len(e.Name.Parts) == 1:
 		return b.groupingValue(e, sc)
 	case e.Over != nil:
-		return b.windowCall(name, e, sc)
+		return b.windowCall(name, nil, e, sc)
 	case e.WithinGroup:
 		return b.orderedSet(name, e, sc)
 	}
@@ -119,7 +121,7 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 		if x, ok, err := b.accessorOfAggregate(name, e, sc); ok || err != nil {
 			return x, err
 		}
-		return b.aggregate(name, e, sc)
+		return b.aggregate(name, nil, e, sc)
 	}
 	args, names, err := b.callArgs(e, sc)
 	if err != nil {
@@ -403,8 +405,8 @@ func (c clause) noAggregates() string {
 }
 
 // aggregate binds an aggregate call and returns the column that the Aggregate
-// node will give for it.
-func (b *Binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+// node will give for it. u is nil for a built-in aggregate.
+func (b *Binder) aggregate(name string, u *userAggregate, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	inner := *sc
 	inner.inAggregate, inner.noSets, inner.guard = true, "", nil
 	var subs []attachment // they go to the query that the aggregate turns out to belong to
@@ -413,7 +415,7 @@ func (b *Binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 	if err != nil {
 		return nil, err
 	}
-	if len(args) > 0 && args[0].Type().ID.IsSummary() && function.IsAccessor(name) {
+	if u == nil && len(args) > 0 && args[0].Type().ID.IsSummary() && function.IsAccessor(name) {
 		// The call is an accessor with the name of an aggregate, as in sum(summary).
 		for _, a := range subs {
 			if err := b.scalar(a, sc, e.Pos); err != nil {
@@ -427,7 +429,7 @@ func (b *Binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 			return nil, sqlerr.NotSupported("named argument of an aggregate").At(e.Pos)
 		}
 	}
-	sig, _, err := signature(name, e, args, names)
+	sig, err := b.aggregateSignature(name, u, e, args, names, &inner)
 	if err != nil {
 		return nil, err
 	}
@@ -437,8 +439,7 @@ func (b *Binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 	if sig.Kind == function.OrderedSet {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "WITHIN GROUP is required for ordered-set aggregate %s", name).At(e.Pos)
 	}
-	b.showArguments(sig, args, e)
-	args, t, err := b.arguments(sig, args, e.Pos)
+	args, t, fold, err := b.aggregateArguments(sig, u, e, args)
 	if err != nil {
 		return nil, err
 	}
@@ -460,12 +461,12 @@ func (b *Binder) aggregate(name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 	if args, err = b.jsonArguments(sig, args, e.Pos); err != nil {
 		return nil, err
 	}
-	agg := logical.Agg{Func: sig.ID, Args: args, Distinct: e.Distinct, Filter: filter, T: t, Order: order}
+	agg := logical.Agg{Func: sig.ID, Args: args, Distinct: e.Distinct, Filter: filter, T: t, Order: order, Fold: fold}
 	owner, err := sc.aggregateOwner(agg, subs, e.Pos)
 	if err != nil {
 		return nil, err
 	}
-	return b.addAggregate(sc, owner, name, agg, subs), nil
+	return b.initialIfEmpty(b.addAggregate(sc, owner, name, agg, subs), u, sc, owner)
 }
 
 // aggregateOrder binds ORDER BY in an aggregate call whose arguments are args. It

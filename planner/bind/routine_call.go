@@ -33,12 +33,17 @@ type routineCall struct {
 	// written has, for each parameter of a procedure, the position of its argument, or -1.
 	written []int
 	pos     int
+	// aggregate is set if the call means an aggregate. Its arguments are then not bound yet.
+	aggregate *userAggregate
 }
 
 // id returns the ID that stands for the function in a plan.
 func (c *routineCall) id() function.ID {
-	f := c.object.Function
-	return function.RoutineID(uint32(c.object.ID), c.object.Name, declaredVolatility(f), f.Strict, f.ReturnsSet)
+	f, kind := c.object.Function, function.Scalar
+	if f.ReturnsSet {
+		kind = function.SetReturning
+	}
+	return function.RoutineID(uint32(c.object.ID), c.object.Name, declaredVolatility(f), f.Strict, kind)
 }
 
 func declaredVolatility(f *schema.Function) function.Volatility {
@@ -161,6 +166,12 @@ func (b *Binder) resolveRoutine(e *ast.FuncCall, sc *scope, inCall bool) (*routi
 		return nil, nil
 	}
 	o := list[m.Index]
+	if o.Function.Aggregate != nil && !inCall {
+		undo() // the arguments of an aggregate have a scope of their own
+		b.copiedNodes += b.entered - entered
+		u := &userAggregate{object: o, match: m}
+		return &routineCall{object: o, aggregate: u}, resolve.WithPosition(b.CheckSchemaUsage(e.Name), e.Pos)
+	}
 	if err := checkCallForm(o, e, args, inCall); err != nil {
 		return nil, err
 	}
@@ -335,6 +346,8 @@ func (b *Binder) noteRoutine(o *schema.Object, e *ast.FuncCall, sc *scope) {
 		kind := "function"
 		if o.Function.Procedure {
 			kind = "procedure"
+		} else if o.Function.Aggregate != nil {
+			kind = "aggregate"
 		}
 		b.Access = append(b.Access, &privilege.Access{Relation: o.ID, Kind: kind, Name: o.Name, Need: schema.Execute})
 	}

@@ -39,6 +39,9 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 		if err != nil {
 			return nil, nil, err
 		}
+		if c != nil && c.aggregate != nil {
+			return nil, nil, sqlerr.New(sqlerr.GroupingError, "%s", inFrom.noAggregates()).At(f.Pos)
+		}
 		var call logical.SetCall
 		if c != nil {
 			call, err = b.rangeRoutine(c, f, t, fsc)

@@ -47,8 +47,8 @@ func (c clause) noWindows() string {
 }
 
 // windowCall binds a call with OVER and returns the column that the Window node
-// will give for it.
-func (b *Binder) windowCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+// will give for it. u is nil for a built-in function.
+func (b *Binder) windowCall(name string, u *userAggregate, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	inner := *sc
 	inner.inWindowCall, inner.guard = true, nil
 	args, names, err := b.callArgs(e, &inner)
@@ -82,7 +82,7 @@ func (b *Binder) windowCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr,
 		}
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "OVER is not supported for ordered-set aggregate %s", name).At(e.Pos)
 	}
-	sig, _, err := signature(name, e, args, names)
+	sig, err := b.aggregateSignature(name, u, e, args, names, &inner)
 	if err != nil {
 		return nil, err
 	}
@@ -107,15 +107,14 @@ func (b *Binder) windowCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr,
 	case sc.windows == nil || sc.clause == inFilter:
 		return nil, sqlerr.New(sqlerr.WindowingError, "%s", sc.clause.noWindows()).At(e.Pos)
 	}
-	b.showArguments(sig, args, e)
-	args, t, err := b.arguments(sig, args, e.Pos)
+	args, t, fold, err := b.aggregateArguments(sig, u, e, args)
 	if err != nil {
 		return nil, err
 	}
 	if args, err = b.jsonArguments(sig, args, e.Pos); err != nil {
 		return nil, err
 	}
-	c := windowCall{over: e.Over, call: logical.WindowCall{Func: sig.ID, Args: args, Filter: filter, T: t}, col: b.col(name, t)}
+	c := windowCall{over: e.Over, call: logical.WindowCall{Func: sig.ID, Args: args, Filter: filter, T: t, Fold: fold}, col: b.col(name, t)}
 	sc.windows.calls = append(sc.windows.calls, c)
 	return c.col.Ref(), nil
 }

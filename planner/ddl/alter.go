@@ -272,6 +272,12 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			return err
 		}
 		return b.retyped(c, st, t, t.Columns[i].ID)
+	case "SET EXPRESSION":
+		i, err := column()
+		if err != nil {
+			return err
+		}
+		return b.setExpression(c, st, t, i, a.Expr)
 	case "SET NOT NULL":
 		i, err := column()
 		if err != nil {
@@ -351,7 +357,8 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 				st.ValidateLater(t, k)
 			}
 		case i < 0 && HasConstraint(t, a.Name):
-			return sqlerr.New(sqlerr.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", a.Name, t.Name)
+			return sqlerr.New(sqlerr.WrongObjectType, "cannot validate constraint \"%s\" of relation \"%s\"", a.Name, t.Name).
+				WithDetail("This operation is not supported for this type of constraint.")
 		case i < 0:
 			return sqlerr.New(sqlerr.UndefinedObject, "constraint \"%s\" of relation \"%s\" does not exist", a.Name, t.Name)
 		case t.Checks[i].NotValid:

@@ -21,7 +21,9 @@ type alterRows struct {
 	// values are what rows that are there have in columns that are new or changed, over
 	// the columns of old.
 	values map[schema.ColumnID]expr.Expr
-	rules  []rowRule
+	// regenerated lists the generated columns that have a new expression.
+	regenerated []schema.ColumnID
+	rules       []rowRule
 	// anew: the rows must be written anew, since they lie or read otherwise under table.
 	anew bool
 	// rollups are the continuous aggregates that read a column whose type changes.
@@ -34,6 +36,13 @@ func newAlterRows(c *bound.Change, old *schema.Table) *alterRows {
 	t := c.Table(old)
 	*t = *t.AsDeclared()
 	return &alterRows{old: old, table: t, values: map[schema.ColumnID]expr.Expr{}}
+}
+
+// regenerate computes a generated column again, from the new values of the others. Its entry in values only says
+// that it changes.
+func (r *alterRows) regenerate(col *schema.Column) {
+	r.regenerated, r.anew = append(r.regenerated, col.ID), true
+	r.values[col.ID] = expr.Const{Value: vector.NullDatum, T: col.Type}
 }
 
 // rowRule makes the change fail with err when a row fulfils cond, over the columns of
@@ -225,6 +234,12 @@ func (b *binder) rewrite(r *alterRows) (physical.Rewrite, error) {
 		col.Missing = nil
 		var e, g expr.Expr = expr.Const{Value: vector.NullDatum, T: col.Type}, expr.Column{Index: i, T: col.Type}
 		switch was := r.old.ColumnByID(col.ID); {
+		case col.Generated && (was < 0 || slices.Contains(r.regenerated, col.ID)):
+			var err error
+			if g, err = b.StoredColumn(t, i); err != nil {
+				return w, err
+			}
+			generates = true
 		case r.values[col.ID] != nil:
 			v, ok := ordinalColumns(r.old, r.values[col.ID])
 			if !ok {
@@ -233,12 +248,6 @@ func (b *binder) rewrite(r *alterRows) (physical.Rewrite, error) {
 			e = v
 		case was >= 0:
 			e = expr.Column{Index: was, T: r.old.Columns[was].Type}
-		case col.Generated:
-			var err error
-			if g, err = b.StoredColumn(t, i); err != nil {
-				return w, err
-			}
-			generates = true
 		}
 		out := physical.Field{Name: col.Name, Type: col.Type}
 		first.Exprs, first.Out = append(first.Exprs, e), append(first.Out, out)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -89,4 +90,26 @@ func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
 	t.Columns[i].Generated = true
 	_, err = b.Store(stored.OfColumn(t, i), tree)
 	return err
+}
+
+// setExpression gives generated column i of t another expression, and computes it again for all rows.
+func (b *binder) setExpression(c *bound.Change, st *bound.Statement, t *schema.Table, i int, tree ast.Expr) error {
+	col := &t.Columns[i]
+	if !col.Generated {
+		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "column \"%s\" of relation \"%s\" is not a generated column", col.Name, t.Name)
+	}
+	for _, o := range b.View().Rollups() { // they would not notice the new values
+		if slices.Contains(o.Depends, schema.Dependency{ID: schema.ObjectID(t.ID), Column: col.ID}) {
+			return sqlerr.NotSupported("SET EXPRESSION of a column that the continuous aggregate \"%s\" reads", o.Name)
+		}
+	}
+	if err := b.checkNotInPartitionKey(t, i, "alter"); err != nil {
+		return err
+	}
+	col.Depends = nil
+	if err := b.setGenerated(t, i, tree); err != nil {
+		return err
+	}
+	b.altered.regenerate(col)
+	return b.retyped(c, st, t, col.ID)
 }

@@ -34,9 +34,9 @@ func (b *binder) comment(s *ast.Comment) (*bound.Statement, error) {
 		if kind == schema.RoleObject {
 			switch {
 			case o.Role.Superuser && !b.IsSuperuser():
-				return nil, resolve.PermissionError("must be superuser")
+				return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied").WithDetail("The current user must have the SUPERUSER attribute.")
 			case !b.CanCreateRoles():
-				return nil, resolve.PermissionError("must have CREATEROLE privilege")
+				return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied").WithDetail("The current user must have the CREATEROLE attribute.")
 			}
 		} else if err := b.CheckOwner(kind.String(), o.Name, o.Owner); err != nil {
 			return nil, err

@@ -79,6 +79,8 @@ func (b *binder) statement(stmt ast.Stmt) (st *bound.Statement, ok bool, err err
 		b.Access = nil // a domain's default and checks do not run now
 	case *ast.CreateFunction:
 		st, err = b.createFunction(s)
+	case *ast.CreateAggregate:
+		st, err = b.createAggregate(s)
 	case *ast.AlterFunction:
 		st, err = b.alterFunction(s)
 	case *ast.DropFunction:

@@ -23,10 +23,13 @@ func invalidFunction(format string, args ...any) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidFunctionDefinition, format, args...)
 }
 
-// functionWord returns "function" or "procedure".
+// functionWord returns "function", "procedure" or "aggregate".
 func functionWord(f *schema.Function) string {
-	if f.Procedure {
+	switch {
+	case f.Procedure:
 		return "procedure"
+	case f.Aggregate != nil:
+		return "aggregate"
 	}
 	return "function"
 }
@@ -35,13 +38,9 @@ func functionWord(f *schema.Function) string {
 func (b *binder) createFunction(s *ast.CreateFunction) (*bound.Statement, error) {
 	f := &schema.Function{Procedure: s.Procedure, Volatility: 'v', Parallel: 'u', Cost: 100}
 	tag := "CREATE " + strings.ToUpper(functionWord(f))
-	ns, name, err := b.TargetName(s.Name, false)
+	o, err := b.newFunction(s.Name, f)
 	if err != nil {
-		return nil, resolve.WithoutPosition(err)
-	}
-	o := &schema.Object{
-		Kind: schema.FunctionObject, Namespace: ns, Name: name, Function: f,
-		Owner: b.User(), ACL: acl.Default(b.Resolver, "FUNCTIONS", b.User(), ns),
+		return nil, err
 	}
 	c := bound.NewChange(b.View())
 	st := c.Statement(tag)
@@ -57,27 +56,14 @@ func (b *binder) createFunction(s *ast.CreateFunction) (*bound.Statement, error)
 	if err := setBody(f, s); err != nil {
 		return nil, err
 	}
-	b.temporary(st, ns, "", ast.NoOnCommit, false)
-	old := b.View().Namesake(o)
-	switch {
-	case old == nil:
-		if err := b.checkKeepsIndexCalls(o); err != nil {
-			return nil, err
-		}
-		o = c.AddObject(o)
-	case !s.Replace:
-		return nil, sqlerr.New(sqlerr.DuplicateFunction, "function \"%s\" already exists with same argument types", name)
-	default:
-		if err := b.checkReplacement(old, f); err != nil {
-			return nil, err
-		}
-		replaced := c.Object(old)
-		replaced.Function, replaced.Depends = f, o.Depends
-		o = replaced
+	b.temporary(st, o.Namespace, "", ast.NoOnCommit, false)
+	o, old, err := b.addFunction(c, o, s.Replace)
+	if err != nil {
+		return nil, err
 	}
 	// As in PostgreSQL, validating a body needs the privilege to run it, which an owner can have revoked.
 	if have, _ := privilege.Rights(b.View(), b.User(), privilege.Object(o)); have&schema.Execute == 0 {
-		return nil, privilege.Denied("function", name)
+		return nil, privilege.Denied("function", o.Name)
 	}
 	if err := b.checkBody(o); err != nil {
 		return nil, err
@@ -87,6 +73,31 @@ func (b *binder) createFunction(s *ast.CreateFunction) (*bound.Statement, error)
 		return st, b.checkKeepsStoredValues(old, o)
 	}
 	return st, nil
+}
+
+// newFunction returns the descriptor of a function that the current role creates.
+func (b *binder) newFunction(written ast.Name, f *schema.Function) (*schema.Object, error) {
+	ns, name, err := b.TargetName(written, false)
+	if err != nil {
+		return nil, resolve.WithoutPosition(err)
+	}
+	return &schema.Object{
+		Kind: schema.FunctionObject, Namespace: ns, Name: name, Function: f,
+		Owner: b.User(), ACL: acl.Default(b.Resolver, "FUNCTIONS", b.User(), ns),
+	}, nil
+}
+
+// addFunction adds o to a change. It returns the change's descriptor, and the one that this replaces, if any.
+func (b *binder) addFunction(c *bound.Change, o *schema.Object, mayReplace bool) (added, old *schema.Object, err error) {
+	switch old = b.View().Namesake(o); {
+	case old == nil:
+		return c.AddObject(o), nil, b.checkKeepsIndexCalls(o)
+	case !mayReplace:
+		return nil, nil, sqlerr.New(sqlerr.DuplicateFunction, "function \"%s\" already exists with same argument types", o.Name)
+	}
+	added = c.Object(old)
+	added.Function, added.Depends = o.Function, o.Depends
+	return added, old, b.checkReplacement(old, o.Function)
 }
 
 var paramModes = map[string]schema.ParamMode{
@@ -349,8 +360,9 @@ func (b *binder) checkReplacement(old *schema.Object, f *schema.Function) error 
 		return err
 	}
 	was := old.Function
-	if was.Procedure != f.Procedure {
-		return sqlerr.New(sqlerr.WrongObjectType, "cannot change routine kind").WithDetail("\"%s\" is a %s.", old.Name, functionWord(was))
+	if functionWord(was) != functionWord(f) {
+		kind := map[string]string{"function": "a function", "procedure": "a procedure", "aggregate": "an aggregate function"}[functionWord(was)]
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot change routine kind").WithDetail("\"%s\" is %s.", old.Name, kind)
 	}
 	refuse := func(format string, args ...any) *sqlerr.Error {
 		return invalidFunction(format, args...).WithHint("Use DROP %s %s first.", strings.ToUpper(functionWord(f)), strings.TrimPrefix(b.DescribeObject(old), "function "))
@@ -414,6 +426,9 @@ func (b *binder) alterFunction(s *ast.AlterFunction) (*bound.Statement, error) {
 			return st, resolve.WithoutPosition(err)
 		}
 	default:
+		if o.Function.Aggregate != nil {
+			return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is an aggregate function", o.Name)
+		}
 		if err := b.setFunctionOptions(o.Function, s.Options); err != nil {
 			return nil, err
 		}

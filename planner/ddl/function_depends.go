@@ -197,6 +197,10 @@ func (b *binder) dropFunction(s *ast.DropFunction) (*bound.Statement, error) {
 			skipped = append(skipped, skippedFunction(s.Kind, ref, err))
 			continue
 		}
+		if s.Kind == "FUNCTION" && o.Function.Aggregate != nil {
+			return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is an aggregate function", resolve.JoinName(ref.Name.Parts)).
+				WithHint("Use DROP AGGREGATE to drop aggregate functions.")
+		}
 		if err := b.CheckDrop(strings.ToLower(s.Kind), resolve.JoinName(ref.Name.Parts), o.Namespace, o.Owner); err != nil {
 			return nil, err
 		}

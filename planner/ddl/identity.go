@@ -53,7 +53,7 @@ func (b *binder) alterIdentity(c *bound.Change, st *bound.Statement, t *schema.T
 		col.Identity, col.Sequence = schema.NoIdentity, 0
 	case "DROP EXPRESSION":
 		if !col.Generated {
-			return absent("is not a stored generated column")
+			return absent("is not a generated column")
 		}
 		col.Generated, col.Default, col.Depends = false, "", nil
 	}

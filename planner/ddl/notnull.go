@@ -7,8 +7,16 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
-// Since PostgreSQL 18, NOT NULL is a constraint with a name. Fasti keeps the name for ALTER TABLE only,
-// because its catalogs are those of version 15.
+// NotNullName returns the name of a column's NOT NULL constraint. Only a name that was given is stored. The default
+// follows the present names of the table and the column.
+func NotNullName(t *schema.Table, c *schema.Column) string {
+	if c.NotNullName != "" {
+		return c.NotNullName
+	}
+	return freeName(relationName(t.Name, c.Name, "not_null"), func(name string) bool {
+		return HasConstraint(t, name) || slices.ContainsFunc(t.Columns, func(other schema.Column) bool { return other.NotNullName == name })
+	})
+}
 
 // nameNotNull gives the NOT NULL of a column a name, unless it has one.
 func nameNotNull(c *schema.Column, name string) {
@@ -17,14 +25,14 @@ func nameNotNull(c *schema.Column, name string) {
 	}
 }
 
-// notNullNamed returns the column whose NOT NULL has a name, or -1. With orDefault, a constraint that
-// was given no name has the one that PostgreSQL would choose.
+// notNullNamed returns the column whose NOT NULL has a name, or -1. Only with orDefault does
+// it find a constraint that was given no name.
 func notNullNamed(t *schema.Table, name string, orDefault bool) int {
 	if HasConstraint(t, name) {
 		return -1
 	}
 	return slices.IndexFunc(t.Columns, func(c schema.Column) bool {
-		return c.NotNull && (c.NotNullName == name || orDefault && c.NotNullName == "" && name == t.Name+"_"+c.Name+"_not_null")
+		return c.NotNull && (c.NotNullName == name || orDefault && name == NotNullName(t, &c))
 	})
 }
 

@@ -24,7 +24,7 @@ import (
 // isRepeated reports whether an action on parent is repeated for its partitions.
 func isRepeated(parent *schema.Table, a *ast.AlterAction) bool {
 	switch a.Kind {
-	case "RENAME COLUMN", "DROP COLUMN", "SET DEFAULT", "DROP DEFAULT", "ALTER TYPE", "SET NOT NULL", "DROP NOT NULL", "DROP EXPRESSION":
+	case "RENAME COLUMN", "DROP COLUMN", "SET DEFAULT", "DROP DEFAULT", "ALTER TYPE", "SET NOT NULL", "DROP NOT NULL", "SET EXPRESSION", "DROP EXPRESSION":
 		return true
 	case "RENAME CONSTRAINT", "VALIDATE CONSTRAINT":
 		return partition.CheckNamed(parent, a.Name) != nil
@@ -36,7 +36,7 @@ func isRepeated(parent *schema.Table, a *ast.AlterAction) bool {
 // is not enough, because a statement can give a column other values under the same name and type.
 func (b *binder) checkColumnActions(t *schema.Table, s *ast.Alter) error {
 	for _, a := range s.Actions {
-		verb := map[string]string{"DROP COLUMN": "drop", "RENAME COLUMN": "rename", "ALTER TYPE": "alter"}[a.Kind]
+		verb := map[string]string{"DROP COLUMN": "drop", "RENAME COLUMN": "rename", "ALTER TYPE": "alter", "SET EXPRESSION": "alter"}[a.Kind]
 		switch {
 		case t.PartitionOf != nil && a.Kind == "ADD COLUMN":
 			return sqlerr.New(sqlerr.WrongObjectType, "cannot add column to a partition")

@@ -30,8 +30,8 @@ func (b *binder) refresh(s *ast.Refresh) (*bound.Statement, error) {
 			WithHint("Use \"refresh_continuous_aggregate\" to store its rows now.")
 	case r.Table == nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a table or materialized view", r.Name())
-	case b.CheckRelationOwner(r) != nil:
-		return nil, b.CheckRelationOwner(r)
+	case b.CheckMaintain(r.Kind(), r.Name(), r.Table) != nil:
+		return nil, b.CheckMaintain(r.Kind(), r.Name(), r.Table)
 	case r.Table.Materialized == nil:
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "\"%s\" is not a materialized view", r.Name())
 	case s.Concurrently && !r.Table.Materialized.Populated:

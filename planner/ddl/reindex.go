@@ -43,7 +43,7 @@ func (b *binder) reindex(s *ast.Reindex) (*bound.Statement, error) {
 	return st, nil
 }
 
-// indexesToRebuild returns the indexes that a REINDEX covers, if the role owns the object that it names.
+// indexesToRebuild returns the indexes that a REINDEX covers, if the role may maintain the object that it names.
 func (b *binder) indexesToRebuild(s *ast.Reindex) ([]bound.Index, error) {
 	view := b.View()
 	switch s.Kind {
@@ -55,7 +55,7 @@ func (b *binder) indexesToRebuild(s *ast.Reindex) ([]bound.Index, error) {
 		if t == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", resolve.JoinName(s.Name.Parts))
 		}
-		if err := b.CheckOwner("index", s.Name.Parts[len(s.Name.Parts)-1], t.Owner); err != nil || x == nil {
+		if err := b.CheckMaintain("index", s.Name.Parts[len(s.Name.Parts)-1], t); err != nil || x == nil {
 			return nil, err
 		}
 		return b.withCounterparts(t, x.ID), nil
@@ -64,7 +64,7 @@ func (b *binder) indexesToRebuild(s *ast.Reindex) ([]bound.Index, error) {
 		if err != nil || virtual {
 			return nil, err
 		}
-		return allIndexes(view.WithPartitions(t)), b.CheckOwner(t.Kind(), t.Name, t.Owner)
+		return allIndexes(view.WithPartitions(t)), b.CheckMaintain(t.Kind(), t.Name, t)
 	case "SCHEMA":
 		if _, err := b.LookupNamespace(s.Name.Parts[0], -1); err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func (b *binder) indexesToRebuild(s *ast.Reindex) ([]bound.Index, error) {
 	ownsDatabase := b.CheckOwner("database", view.Database().Name, view.Database().Owner) == nil
 	return allIndexes(slices.DeleteFunc(slices.Clone(view.Tables()), func(t *schema.Table) bool {
 		return t.Temporary != 0 || s.Kind == "SCHEMA" && t.Namespace != s.Name.Parts[0] ||
-			!ownsDatabase && b.CheckDrop(t.Kind(), t.Name, t.Namespace, t.Owner) != nil
+			!ownsDatabase && b.CheckDrop(t.Kind(), t.Name, t.Namespace, t.Owner) != nil && b.CheckMaintain(t.Kind(), t.Name, t) != nil
 	})), nil
 }
 

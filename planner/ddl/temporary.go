@@ -46,6 +46,8 @@ func WantsTemporary(stmt ast.Stmt, first bool) bool {
 		return wants(s.Temp, s.Name)
 	case *ast.CreateFunction:
 		return wants(false, s.Name)
+	case *ast.CreateAggregate:
+		return wants(false, s.Name)
 	case *ast.CreateType:
 		return wants(false, s.Name)
 	case *ast.CreateSequence:

@@ -55,7 +55,7 @@ func (c *Call) RefuseTimeFunction(t *schema.Table) error {
 
 // newTimeFunction returns a dimension without a width, or nil if o cannot compute a time from the column.
 func newTimeFunction(t *schema.Table, column int, o *schema.Object) *TimeFunction {
-	if o == nil || o.Function == nil || o.Function.Volatility != 'i' || o.Function.ReturnsSet || schema.TemporaryNamespace(o.Namespace) {
+	if o == nil || o.Function == nil || o.Function.Volatility != 'i' || o.Function.ReturnsSet || o.Function.Aggregate != nil || schema.TemporaryNamespace(o.Namespace) {
 		return nil
 	}
 	// With any other type, Call could choose another function of the name.

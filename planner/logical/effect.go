@@ -17,6 +17,7 @@ func EffectOf(n Node) expr.Effect {
 			effect = max(effect, expr.EffectOf(expr.Call{Func: c.Func}))
 		}
 	}
+	effect = max(effect, expr.EffectOf(foldSteps(n)...))
 	Exprs(n, func(e expr.Expr) { effect = max(effect, expr.EffectOf(e)) })
 	var buf [2]Node
 	for _, in := range inputsIn(&buf, n) {
@@ -29,4 +30,24 @@ func EffectOf(n Node) expr.Effect {
 // a volatile call, and for a function in FROM, with which programs raise errors.
 func (n *Project) MustCompute(i int) bool {
 	return isVolatile(n.Exprs[i]) || n.Out[i].IsFromFunction && !expr.IsTotal(n.Exprs[i])
+}
+
+// foldSteps returns the transitions of the user-defined aggregates of n. Exprs leaves them out, because
+// their columns are not those of the plan.
+func foldSteps(n Node) (steps []expr.Expr) {
+	switch n := n.(type) {
+	case *Aggregate:
+		for _, a := range n.Aggs {
+			if a.Fold != nil {
+				steps = append(steps, a.Fold.Step)
+			}
+		}
+	case *Window:
+		for _, c := range n.Calls {
+			if c.Fold != nil {
+				steps = append(steps, c.Fold.Step)
+			}
+		}
+	}
+	return steps
 }

@@ -314,6 +314,7 @@ type Agg struct {
 	T        types.Type
 	Order    []physical.SortKey // see physical.Agg
 	Direct   []expr.Expr
+	Fold     *physical.Fold // of a user-defined aggregate
 }
 
 func (n *Scan) Cols() []Col       { return n.Out }

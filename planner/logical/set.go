@@ -1,6 +1,8 @@
 package logical
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -145,7 +147,7 @@ func Exprs(n Node, f func(expr.Expr)) {
 // Volatile reports whether some expression of n's tree may give another value
 // each time.
 func Volatile(n Node) bool {
-	is := false
+	is := slices.ContainsFunc(foldSteps(n), isVolatile)
 	if s, ok := n.(*ProjectSet); ok {
 		for _, c := range s.Calls {
 			is = is || c.Func != "" && expr.VolatilityOf(expr.Call{Func: c.Func}) == function.Volatile

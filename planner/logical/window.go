@@ -28,6 +28,7 @@ type (
 		Filter expr.Expr
 		Frame  physical.Frame
 		T      types.Type
+		Fold   *physical.Fold // of a user-defined aggregate
 	}
 )
 

@@ -345,7 +345,7 @@ func lowerProject(n *logical.Project, need logical.Set) rel {
 // lowerAggregate puts the first half of an aggregation below the Gather when
 // the input is a chain and every aggregate can be split.
 func lowerAggregate(n *logical.Aggregate) rel {
-	splittable := !slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return a.Distinct || len(a.Order) > 0 })
+	splittable := !slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return a.Distinct || len(a.Order) > 0 || a.Fold != nil })
 	if splittable && readsRanges(n.Input) {
 		return lowerRangeAggregation(n)
 	}
@@ -374,7 +374,7 @@ func neededBy(n *logical.Aggregate) logical.Set {
 func aggregateOver(n *logical.Aggregate, in rel) *physical.Aggregate {
 	aggs := make([]physical.Agg, len(n.Aggs))
 	for i, a := range n.Aggs {
-		aggs[i] = physical.Agg{Func: a.Func, Args: in.exprs(a.Args), Distinct: a.Distinct, T: a.T, Direct: in.exprs(a.Direct)}
+		aggs[i] = physical.Agg{Func: a.Func, Args: in.exprs(a.Args), Distinct: a.Distinct, T: a.T, Direct: in.exprs(a.Direct), Fold: a.Fold}
 		if a.Filter != nil {
 			aggs[i].Filter = in.expr(a.Filter)
 		}

@@ -24,7 +24,7 @@ func lowerWindow(n *logical.Window, need logical.Set) rel {
 		w.Order = append(w.Order, physical.SortKey{Expr: c.column(k.Expr), Desc: k.Desc, NullsFirst: k.NullsFirst})
 	}
 	for _, call := range n.Calls {
-		p := physical.WindowCall{Func: call.Func, Frame: call.Frame, T: call.T}
+		p := physical.WindowCall{Func: call.Func, Frame: call.Frame, T: call.T, Fold: call.Fold}
 		for _, a := range call.Args {
 			if !logical.Constant(a) {
 				a = c.column(a)

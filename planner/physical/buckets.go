@@ -103,7 +103,7 @@ func (g Agg) CollectsValues() bool {
 func (n *Aggregate) CollectsValues() bool { return slices.ContainsFunc(n.Aggs, Agg.CollectsValues) }
 
 // NeedsAllRows reports whether g has no partial state that summarizes its rows.
-func (g Agg) NeedsAllRows() bool { return g.Distinct || len(g.Order) > 0 }
+func (g Agg) NeedsAllRows() bool { return g.Distinct || len(g.Order) > 0 || g.Fold != nil }
 
 func (g Agg) isNamed(names ...string) bool {
 	sig := function.ByID(g.Func)

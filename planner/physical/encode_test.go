@@ -262,7 +262,7 @@ func (g *gen) node(depth int) Node {
 			Order: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} }),
 			Calls: drawList(g, func() WindowCall {
 				f := Frame{FrameMode(g.int(0, 2)), bound(), bound(), FrameExclude(g.int(0, 3))}
-				return WindowCall{g.id(), g.exprs(1), g.optional(1), f, g.typ()}
+				return WindowCall{g.id(), g.exprs(1), g.optional(1), f, g.typ(), nil}
 			}),
 		}
 	}
@@ -358,10 +358,10 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]int:
 				*x = []int{5}
 			case *[]Agg:
-				*x = []Agg{{"sum(int4)", []expr.Expr{one}, true, one, types.Of(types.Int8), []SortKey{{one, true, true}}, []expr.Expr{one}}}
+				*x = []Agg{{"sum(int4)", []expr.Expr{one}, true, one, types.Of(types.Int8), []SortKey{{one, true, true}}, []expr.Expr{one}, nil}}
 			case *[]WindowCall:
 				f := Frame{GroupsFrame, FrameBound{Following, one}, FrameBound{CurrentRow, one}, ExcludeTies}
-				*x = []WindowCall{{"sum(int4)", []expr.Expr{one}, one, f, types.Of(types.Int8)}}
+				*x = []WindowCall{{"sum(int4)", []expr.Expr{one}, one, f, types.Of(types.Int8), nil}}
 			case **BucketLimit:
 				*x = &BucketLimit{one, 2}
 			case **SeriesLimit:

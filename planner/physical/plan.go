@@ -1,6 +1,7 @@
 package physical
 
 import (
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
@@ -153,6 +154,14 @@ type (
 		// Direct are the direct arguments of an ordered-set aggregate: the same for
 		// all rows of a group.
 		Direct []expr.Expr
+		// Fold is set for a user-defined aggregate.
+		Fold *Fold
+	}
+	// Fold computes the last state of a user-defined aggregate. It never leaves the session's node.
+	Fold struct {
+		// Step is the next state. Its column 0 is the state so far, and the others are the call's arguments.
+		Step    expr.Expr
+		Initial vector.Datum
 	}
 	// Join combines rows whose keys are equal (hash join; none: every pair) and
 	// on which Residual is TRUE. Semi and Anti give left columns only. The right

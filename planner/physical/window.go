@@ -26,6 +26,7 @@ type (
 		Filter expr.Expr
 		Frame  Frame
 		T      types.Type
+		Fold   *Fold // of a user-defined aggregate
 	}
 	// Frame says which rows of a row's partition a call sees.
 	Frame struct {

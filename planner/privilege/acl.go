@@ -96,12 +96,13 @@ func Rights(v *catalog.View, role schema.ObjectID, t Target) (have, option schem
 		}
 	}
 	if slices.Contains(roles, owner(t.Owner)) {
-		option |= t.All()
+		// Lists from before MAINTAIN existed do not give it to the owner.
+		have, option = have|t.All()&schema.Maintain, option|t.All()
 	}
 	return have | everywhere(roles, t.Kind), option
 }
 
-// everywhere returns what pg_read_all_data and pg_write_all_data, if they are among the
+// everywhere returns what pg_read_all_data, pg_write_all_data and pg_maintain, if they are among the
 // roles, may do with every target of a kind.
 func everywhere(roles []schema.ObjectID, kind string) (have schema.Privilege) {
 	read, write := slices.Contains(roles, schema.ReadAllData), slices.Contains(roles, schema.WriteAllData)
@@ -117,12 +118,31 @@ func everywhere(roles []schema.ObjectID, kind string) (have schema.Privilege) {
 		if write {
 			have |= schema.Insert | schema.Update | schema.Delete
 		}
+		if kind != "sequence" && slices.Contains(roles, schema.MaintainAll) {
+			have |= schema.Maintain
+		}
 	}
 	return have
 }
 
 // Owns reports whether a role has the rights of an owner.
 func Owns(v *catalog.View, role, own schema.ObjectID) bool { return Inherits(v, role, own) }
+
+// Maintains reports whether a role may vacuum, analyze, reindex and refresh a table.
+func Maintains(v *catalog.View, role schema.ObjectID, t *schema.Table) bool {
+	have, _ := Rights(v, role, Table(t))
+	return have&schema.Maintain != 0
+}
+
+// WithoutMaintain returns a copy of a list in which nobody has MAINTAIN.
+func WithoutMaintain(list []schema.Grant) []schema.Grant {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].Privileges &^= schema.Maintain
+		list[i].GrantOption &^= schema.Maintain
+	}
+	return list
+}
 
 // Grantor returns on whose behalf a role grants privileges, and which of them it can
 // (select_best_grantor).

@@ -14,27 +14,30 @@ func Superuser(v *catalog.View, role schema.ObjectID) bool {
 }
 
 // Inherits reports whether member has the rights of role without SET ROLE: it is
-// that role, a superuser, or belongs to it through roles that inherit
+// that role, a superuser, or belongs to it through memberships that inherit
 // (has_privs_of_role).
 func Inherits(v *catalog.View, member, role schema.ObjectID) bool {
 	return Superuser(v, member) || slices.Contains(Inherited(v, member), owner(role))
 }
 
-// Member reports whether member may become role: it is that role, a superuser, or
-// belongs to it (is_member_of_role).
-func Member(v *catalog.View, member, role schema.ObjectID) bool {
-	return Superuser(v, member) || Belongs(v, member, role)
+// CanBecome reports whether member may use SET ROLE for role: it is that role, a superuser, or
+// belongs to it through memberships that allow SET (member_can_set_role).
+func CanBecome(v *catalog.View, member, role schema.ObjectID) bool {
+	allowsSet := func(_ *schema.Role, m schema.Member) bool { return !m.DeniesSet }
+	return Superuser(v, member) || slices.Contains(reach(v, member, allowsSet), role)
 }
 
-// Belongs is Member for those who are not superusers by themselves
+// Belongs reports whether member is role, or belongs to it with any options. Being a superuser does not count
 // (is_member_of_role_nosuper).
 func Belongs(v *catalog.View, member, role schema.ObjectID) bool {
-	return slices.Contains(reach(v, member, false), role)
+	return slices.Contains(reach(v, member, anyMembership), role)
 }
+
+func anyMembership(*schema.Role, schema.Member) bool { return true }
 
 // Inherited returns the roles whose rights a role has, itself first.
 func Inherited(v *catalog.View, member schema.ObjectID) []schema.ObjectID {
-	return reach(v, member, true)
+	return reach(v, member, (*schema.Role).Inherits)
 }
 
 // Admin reports whether member may grant role to others (is_admin_of_role): not itself.
@@ -45,7 +48,7 @@ func Admin(v *catalog.View, member, role schema.ObjectID) bool {
 	if member == role {
 		return false
 	}
-	for _, id := range reach(v, member, false) {
+	for _, id := range reach(v, member, anyMembership) {
 		o := v.ObjectByID(id)
 		if o != nil && slices.ContainsFunc(o.Role.Members, func(m schema.Member) bool { return m.Role == role && m.Admin }) {
 			return true
@@ -54,21 +57,28 @@ func Admin(v *catalog.View, member, role schema.ObjectID) bool {
 	return false
 }
 
-// reach returns the roles that member belongs to, itself first, in breadth; with
-// inherit only through roles that inherit.
-func reach(v *catalog.View, member schema.ObjectID, inherit bool) []schema.ObjectID {
+// HasMembershipOptions reports whether any membership has an option that PostgreSQL 15 cannot express.
+func HasMembershipOptions(v *catalog.View) bool {
+	return slices.ContainsFunc(v.Objects(schema.RoleObject), func(o *schema.Object) bool {
+		return slices.ContainsFunc(o.Role.Members, func(m schema.Member) bool { return m.DeniesSet || o.Role.Inherits(m) != o.Role.Inherit })
+	})
+}
+
+// reach returns the roles that member belongs to, itself first, in breadth. It follows only the
+// memberships that count.
+func reach(v *catalog.View, member schema.ObjectID, counts func(*schema.Role, schema.Member) bool) []schema.ObjectID {
 	list := []schema.ObjectID{member}
 	for i := 0; i < len(list); i++ {
 		o := v.ObjectByID(list[i])
-		if o == nil || o.Kind != schema.RoleObject || inherit && !o.Role.Inherit {
+		if o == nil || o.Kind != schema.RoleObject {
 			continue
 		}
 		// The owner of the current database is the only member of pg_database_owner.
-		if d := v.Database(); d != nil && owner(d.Owner) == o.ID && !slices.Contains(list, schema.DatabaseOwner) {
+		if d := v.Database(); d != nil && owner(d.Owner) == o.ID && counts(o.Role, schema.Member{}) && !slices.Contains(list, schema.DatabaseOwner) {
 			list = append(list, schema.DatabaseOwner)
 		}
 		for _, m := range o.Role.Members {
-			if !slices.Contains(list, m.Role) {
+			if counts(o.Role, m) && !slices.Contains(list, m.Role) {
 				list = append(list, m.Role)
 			}
 		}

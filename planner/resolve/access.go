@@ -118,6 +118,14 @@ func (r *Resolver) CheckRelationOwner(rel Relation) error {
 	return r.CheckOwner(rel.Kind(), rel.Name(), rel.Table.Owner)
 }
 
+// CheckMaintain checks that the current role has MAINTAIN on t. kind and name are what the error calls the object.
+func (r *Resolver) CheckMaintain(kind, name string, t *schema.Table) error {
+	if privilege.Maintains(r.View(), r.User(), t) {
+		return nil
+	}
+	return privilege.Denied(kind, name)
+}
+
 // CheckDrop checks that the current role owns a relation, or the schema that it is in.
 func (r *Resolver) CheckDrop(kind, name, namespace string, owner schema.ObjectID) error {
 	if ns := r.View().Object(schema.NamespaceObject, "", namespace); ns != nil && privilege.Owns(r.View(), r.User(), ns.Owner) {
@@ -126,7 +134,7 @@ func (r *Resolver) CheckDrop(kind, name, namespace string, owner schema.ObjectID
 	return r.CheckOwner(kind, name, owner)
 }
 
-// NewOwner finds the role of OWNER TO, to which the current one must belong. It must
+// NewOwner finds the role of OWNER TO, which the current one must be able to become. It must
 // be able to create in namespace, unless that is "".
 func (r *Resolver) NewOwner(name, namespace string) (schema.ObjectID, error) {
 	o, err := r.LookupRole(name)
@@ -136,8 +144,8 @@ func (r *Resolver) NewOwner(name, namespace string) (schema.ObjectID, error) {
 	if r.IsSuperuser() {
 		return o.ID, nil
 	}
-	if !privilege.Member(r.View(), r.User(), o.ID) {
-		return 0, PermissionError("must be member of role \"%s\"", o.Name)
+	if !privilege.CanBecome(r.View(), r.User(), o.ID) {
+		return 0, PermissionError("must be able to SET ROLE \"%s\"", o.Name)
 	}
 	if ns := r.View().Object(schema.NamespaceObject, "", namespace); ns != nil && !schema.TemporaryNamespace(namespace) {
 		if have, _ := privilege.Rights(r.View(), o.ID, privilege.Object(ns)); have&schema.Create == 0 {

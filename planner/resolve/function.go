@@ -48,8 +48,8 @@ func hasTypes(params []schema.Param, list []types.Type) bool {
 	return slices.EqualFunc(params, list, func(p schema.Param, t types.Type) bool { return p.Type.OID() == t.OID() })
 }
 
-// LookupFunction finds what DROP, ALTER, COMMENT or GRANT names. kind is "FUNCTION", "PROCEDURE" or
-// "ROUTINE".
+// LookupFunction finds what DROP, ALTER, COMMENT or GRANT names. kind is "FUNCTION", "PROCEDURE",
+// "ROUTINE" or "AGGREGATE".
 func (r *Resolver) LookupFunction(kind string, ref ast.FunctionRef) (*schema.Object, error) {
 	if parts := ref.Name.Parts; len(parts) > 1 && !r.NamespaceExists(parts[len(parts)-2]) {
 		return nil, sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", parts[len(parts)-2])
@@ -60,7 +60,7 @@ func (r *Resolver) LookupFunction(kind string, ref ast.FunctionRef) (*schema.Obj
 	word, name := strings.ToLower(kind), JoinName(ref.Name.Parts)
 	wrongKind := func(o *schema.Object) bool { return kind != "ROUTINE" && o.Function.Procedure != (kind == "PROCEDURE") }
 	missing := "function"
-	if kind == "PROCEDURE" {
+	if kind == "PROCEDURE" || kind == "AGGREGATE" {
 		missing = word
 	}
 	list := r.VisibleFunctions(ref.Name)
@@ -93,6 +93,10 @@ func (r *Resolver) LookupFunction(kind string, ref ast.FunctionRef) (*schema.Obj
 		}
 	}
 	switch {
+	case o == nil && kind == "AGGREGATE" && len(inputs) == 0:
+		return nil, sqlerr.New(sqlerr.UndefinedFunction, "aggregate %s(*) does not exist", name)
+	case o != nil && kind == "AGGREGATE" && o.Function.Aggregate == nil:
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "function %s(%s) is not an aggregate", name, joinTypes(inputs, ", "))
 	case o == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s %s(%s) does not exist", missing, name, joinTypes(inputs, ", "))
 	case wrongKind(o):

@@ -99,18 +99,20 @@ func (s *Session) planExplained(st *statement.Statement, o *explaining) (*statem
 type explaining struct {
 	format                   string
 	verbose, timing, summary bool
-	costs                    bool
+	costs, isGeneric         bool
 	planning, execution      time.Duration
 	memory, files            int64 // bytes
 	examined                 int64 // rows
 }
 
 func explainOptions(st *ast.Explain) (o explaining, err error) {
-	o = explaining{format: st.Format, verbose: st.Verbose, costs: st.Costs, timing: st.Analyze, summary: st.Analyze}
+	o = explaining{format: st.Format, verbose: st.Verbose, costs: st.Costs, isGeneric: st.GenericPlan, timing: st.Analyze, summary: st.Analyze}
 	if o.format == "" {
 		o.format = "TEXT"
 	}
 	switch {
+	case st.GenericPlan && st.Analyze:
+		return o, sqlerr.New(sqlerr.InvalidParameterValue, "EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together")
 	case st.WAL && !st.Analyze:
 		return o, sqlerr.New(sqlerr.InvalidParameterValue, "EXPLAIN option WAL requires ANALYZE")
 	case st.WAL:
@@ -171,7 +173,9 @@ func (s *Session) printPlan(ctx context.Context, plan *planner.Prepared, p *port
 	defer q.Close()
 	shards := s.shards(q, t)
 	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count, HidesRows: s.runner.Identity.HidesCounts(plan)}
-	if n, ok := plan.Plan.(*physical.Precompute); ok && !options.HidesRows {
+	if o.isGeneric { // the shards depend on the values of the parameters
+		options.Shards = nil
+	} else if n, ok := plan.Plan.(*physical.Precompute); ok && !options.HidesRows {
 		_ = values.AddParams(q, n) // without them, the scans count all their shards
 	}
 	if o.costs {

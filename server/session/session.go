@@ -97,7 +97,8 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 		return nil, err
 	}
 	if st.IsReplication && !replication.MayReplicate(role) {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "must be superuser or replication role to start walsender")
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to start WAL sender").
+			WithDetail("Only roles with the REPLICATION attribute may start a WAL sender process.")
 	}
 	s := &Session{portals: map[string]*portal{}, indexes: &e.indexes, endCause: st.EndCause}
 	if s.runner, err = statement.NewRunner(&e.Engine, sessionHost{s}, st, database, role); err != nil {

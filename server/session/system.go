@@ -32,6 +32,9 @@ func (s *Session) HasFrozenRows(ctx context.Context) (bool, error) {
 	return len(ranges) > 0, err
 }
 
+// ServerVersion is syscat.Session's.
+func (s *Session) ServerVersion() int { return s.runner.Vars.Values().ServerVersion }
+
 // DumpPhase is syscat.Session's.
 func (s *Session) DumpPhase() syscat.DumpPhase {
 	switch v := s.runner.Vars.Values(); {

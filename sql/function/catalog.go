@@ -264,6 +264,10 @@ pg_size_bytes(text) int8
 pg_size_pretty(int8) text
 pg_size_pretty(numeric) text
 pg_stat_clear_snapshot() void v n
+pg_restore_relation_stats(any...) bool v n
+pg_restore_attribute_stats(any...) bool v n
+pg_clear_relation_stats(text,text) void v n
+pg_clear_attribute_stats(text,text,text,bool) void v n
 pg_stat_get_analyze_count(oid) int8 s
 pg_stat_get_backend_pid(int4) int4 s
 pg_stat_get_blocks_fetched(oid) int8 s
@@ -352,13 +356,14 @@ pg_control_checkpoint() checkpoint_lsn:pg_lsn,redo_lsn:pg_lsn,redo_wal_file:text
 pg_copy_logical_replication_slot(name,name) slot_name:name,lsn:pg_lsn v
 pg_copy_logical_replication_slot(name,name,bool) slot_name:name,lsn:pg_lsn v
 pg_copy_logical_replication_slot(name,name,bool,name) slot_name:name,lsn:pg_lsn v
-pg_get_publication_tables(text) relid:oid,attrs:_int2,qual:text s
+pg_get_publication_tables(text...) pubid:oid,relid:oid,attrs:_int2,qual:text s
 pg_create_logical_replication_slot(name,name,bool,bool) slot_name:name,lsn:pg_lsn v
 pg_create_physical_replication_slot(name,bool,bool) slot_name:name,lsn:pg_lsn v
 pg_replication_slot_advance(name,pg_lsn) slot_name:name,end_lsn:pg_lsn v
 pg_logical_slot_get_binary_changes(name,pg_lsn,int4,text...) lsn:pg_lsn,xid:xid,data:bytea v n
 pg_logical_slot_peek_binary_changes(name,pg_lsn,int4,text...) lsn:pg_lsn,xid:xid,data:bytea v n
 pg_ls_waldir() name:text,size:int8,modification:timestamptz v
+pg_stat_get_progress_info(text) pid:int4,datid:oid,relid:oid,param1:int8,param2:int8,param3:int8,param4:int8,param5:int8,param6:int8,param7:int8,param8:int8,param9:int8,param10:int8,param11:int8,param12:int8,param13:int8,param14:int8,param15:int8,param16:int8,param17:int8,param18:int8,param19:int8,param20:int8 s
 pg_ls_archive_statusdir() name:text,size:int8,modification:timestamptz v
 pg_input_error_info(text,text) message:text,detail:text,hint:text,sql_error_code:text s
 aclexplode(_text) grantor:oid,grantee:oid,privilege_type:text,is_grantable:bool s
@@ -371,6 +376,7 @@ pg_options_to_table(_text) option_name:text,option_value:text s
 _pg_expandarray(_int2) x:int2,n:int4
 _pg_expandarray(_oid) x:oid,n:int4
 pg_partition_ancestors(regclass) relid:regclass v
+pg_get_sequence_data(regclass) last_value:int8,is_called:bool v
 pg_partition_tree(regclass) relid:regclass,parentrelid:regclass,isleaf:bool,level:int4 v
 pg_available_extension_versions() name:name,version:text,superuser:bool,trusted:bool,relocatable:bool,schema:name,requires:_name,comment:text s
 pg_identify_object(oid,oid,int4) type:text,schema:text,name:text,identity:text s

@@ -94,8 +94,12 @@ func (t *table) addRecent() {
 	for _, s := range t.all[first:] {
 		s.Recent = true
 	}
-	// These two are listed with the other functions over the catalogs.
-	t.byID["fasti_is_input_of(text,text)"].Recent, t.byID["pg_input_error_info(text,text)"].Recent = true, true
+	// These are listed with the other functions over the catalogs.
+	names := strings.Fields(`fasti_is_input_of pg_input_error_info pg_get_sequence_data pg_stat_get_progress_info
+		pg_restore_relation_stats pg_restore_attribute_stats pg_clear_relation_stats pg_clear_attribute_stats`)
+	for _, s := range t.all {
+		s.Recent = s.Recent || slices.Contains(names, s.Name)
+	}
 }
 
 // nameRegexpParameters gives the regexp_ functions the names that their parameters have since PostgreSQL 18.

@@ -11,12 +11,12 @@ import (
 // routinePrefix begins the ID of a user-defined function. No built-in name contains a space.
 const routinePrefix = "routine "
 
-// RoutineID returns the ID that stands for a user-defined function in a plan. The ID holds all that
+// RoutineID returns the ID that stands for a user-defined function or aggregate in a plan. The ID holds all that
 // the planner needs to know about the function, so ByID needs no catalog.
 //
 // An immutable function counts as stable, because the planner folds immutable calls and cannot run
 // a function's body.
-func RoutineID(oid uint32, name string, v Volatility, strict, returnsSet bool) ID {
+func RoutineID(oid uint32, name string, v Volatility, strict bool, kind Kind) ID {
 	flags := []byte("s--")
 	if v == Volatile {
 		flags[0] = 'v'
@@ -24,8 +24,12 @@ func RoutineID(oid uint32, name string, v Volatility, strict, returnsSet bool) I
 	if strict {
 		flags[1] = 's'
 	}
-	if returnsSet {
+	switch kind {
+	case SetReturning:
 		flags[2] = 'r'
+	case Aggregate:
+		flags[2] = 'a'
+	default:
 	}
 	return ID(fmt.Sprintf("%s%d %s %s", routinePrefix, oid, flags, name))
 }
@@ -52,8 +56,11 @@ func routineSignature(id ID) *Signature {
 	if parts[1][0] == 'v' {
 		s.Volatility = Volatile
 	}
-	if parts[1][2] == 'r' {
+	switch parts[1][2] {
+	case 'r':
 		s.Kind = SetReturning
+	case 'a':
+		s.Kind = Aggregate
 	}
 	return s
 }

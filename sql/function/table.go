@@ -211,7 +211,8 @@ func (t *table) add(s *Signature) {
 	default:
 		t.casts[[2]types.ID{s.Args[0], s.Result}] = s
 	}
-	if s.Variadic && s.Kind == Scalar {
+	// A subscriber of PostgreSQL 18 calls pg_get_publication_tables with VARIADIC.
+	if s.Variadic && (s.Kind == Scalar || s.Name == "pg_get_publication_tables") {
 		t.addSpread(s)
 	}
 }

@@ -49,6 +49,7 @@ const (
 	InvalidBinaryRepresentation  = "22P03"
 	BadCopyFileFormat            = "22P04"
 	UntranslatableCharacter      = "22P05"
+	RestrictViolation            = "23001"
 	NotNullViolation             = "23502"
 	UniqueViolation              = "23505"
 	ForeignKeyViolation          = "23503"

@@ -119,7 +119,7 @@ func (r *arrayReader) bounds() (dims []nested.Dim, err error) {
 	for r.skip(); r.peek() == '['; r.skip() {
 		r.at++
 		if len(dims) == nested.MaxDims {
-			return nil, TooManyDims(len(dims) + 1)
+			return nil, tooManyDimsInText()
 		}
 		lower := 1
 		upper, ok := r.number()
@@ -274,7 +274,7 @@ func (r *arrayReader) contents() ([]int, error) {
 			}
 			state = levelStarted
 			if level >= nested.MaxDims {
-				return nil, TooManyDims(level + 1)
+				return nil, tooManyDimsInText()
 			}
 			sizes[level] = 0
 			level++
@@ -328,6 +328,10 @@ func (r *arrayReader) contents() ([]int, error) {
 		return nil, nil
 	}
 	return sizes[:ndim], nil
+}
+
+func tooManyDimsInText() error {
+	return sqlerr.New(sqlerr.ProgramLimitExceeded, "number of array dimensions exceeds the maximum allowed (%d)", nested.MaxDims)
 }
 
 // TooManyDims, TooManyElements and CheckBounds word the limits of arrays.

@@ -36,7 +36,6 @@ const (
 	maskDST     // the word DST
 	maskSummer  // DST, or an abbreviation of daylight saving time
 	maskDynamic // an abbreviation whose meaning changed
-	maskReserved
 	maskMeridiem
 	maskEra
 	maskWeekday
@@ -59,8 +58,7 @@ type decoder struct {
 	month, day, yday     int
 	hour, minute, second int64
 	micro                int64
-	// reserved is the word that stands for the whole value, -1 for none; a later
-	// word or unit that gives a part of a date takes it back.
+	// reserved is the word that stands for the whole value, -1 for none.
 	reserved int
 	// noClock: now or its like was used without Settings.Now.
 	noClock bool
@@ -82,25 +80,21 @@ type decoder struct {
 // decode reads the fields of a date or timestamp.
 func (d *decoder) decode(fs []field) problem {
 	d.reserved = -1
-	for i, f := range fs {
+	for _, f := range fs {
 		var got mask
 		var p problem
 		switch f.kind {
 		case dateField:
 			got, p = d.dateOrZone(f.text)
 		case timeField:
-			got, p = d.time(f.text)
+			got, p = d.timeAfterUnit(f.text)
 		case signedField:
 			got = maskZone
 			d.west, p = decodeOffset(f.text)
 		case numberField:
 			got, p = d.number(f.text)
 		default:
-			var next fieldKind = stringField
-			if i+1 < len(fs) {
-				next = fs[i+1].kind
-			}
-			got, p = d.word(f.text, next)
+			got, p = d.word(f.text)
 		}
 		if p != fine {
 			return p
@@ -115,6 +109,12 @@ func (d *decoder) decode(fs []field) problem {
 
 // finish checks what the fields amount to and settles year, hour and offset.
 func (d *decoder) finish() problem {
+	if d.unit != unitNone { // its number is missing
+		return badFormat
+	}
+	if d.reserved >= 0 {
+		return fine
+	}
 	if p := d.validate(); p != fine {
 		return p
 	}
@@ -125,9 +125,6 @@ func (d *decoder) finish() problem {
 		d.hour = 0
 	case d.meridiem == 2 && d.hour != 12:
 		d.hour += 12
-	}
-	if d.reserved >= 0 {
-		return fine
 	}
 	if d.have&maskDate != maskDate {
 		return badFormat
@@ -578,7 +575,16 @@ func (d *decoder) number(text string) (mask, problem) {
 	return d.dateNumber(text, d.textMonth, d.have)
 }
 
-// unitNumber reads the number behind a unit, as in y2001m02d04 and J2451187.
+// timeAfterUnit reads a time of day, which may follow T but no other unit.
+func (d *decoder) timeAfterUnit(text string) (mask, problem) {
+	if d.unit != unitNone && d.unit != unitTime {
+		return 0, badFormat
+	}
+	d.unit = unitNone
+	return d.time(text)
+}
+
+// unitNumber reads the number behind a unit, as in J2451187 and T040506.
 func (d *decoder) unitNumber(text string) (got mask, p problem) {
 	v, rest, ok := leadingInt(text, 32)
 	if !ok {
@@ -586,39 +592,10 @@ func (d *decoder) unitNumber(text string) (got mask, p problem) {
 	}
 	unit := d.unit
 	d.unit, d.reserved = unitNone, -1
-	if rest != "" && (rest[0] != '.' || unit != unitJulian && unit != unitTime && unit != unitSecond) {
+	if rest != "" && rest[0] != '.' {
 		return 0, badFormat
 	}
 	switch unit {
-	case unitYear:
-		d.year = v
-		return maskYear, fine
-	case unitMonth:
-		if d.have&maskMonth != 0 && d.have&maskHour != 0 { // m is for minutes too
-			d.minute = v
-			return maskMinute, fine
-		}
-		d.month = int(v)
-		return maskMonth, fine
-	case unitDay:
-		d.day = int(v)
-		return maskDay, fine
-	case unitHour:
-		d.hour = v
-		return maskHour, fine
-	case unitMinute:
-		d.minute = v
-		return maskMinute, fine
-	case unitSecond:
-		d.second = v
-		if rest == "" {
-			return maskSecond, fine
-		}
-		d.micro, ok = fraction(rest)
-		if !ok {
-			return 0, badFormat
-		}
-		return maskSeconds, fine
 	case unitJulian:
 		if v < 0 {
 			return 0, fieldRange
@@ -645,7 +622,7 @@ func (d *decoder) unitNumber(text string) (got mask, p problem) {
 }
 
 // word reads a word: a zone abbreviation before all else.
-func (d *decoder) word(text string, next fieldKind) (mask, problem) {
+func (d *decoder) word(text string) (mask, problem) {
 	if a, ok := findAbbrev(cutWord(text)); ok {
 		if a.zone == "" {
 			d.west = -int64(a.offset)
@@ -691,14 +668,11 @@ func (d *decoder) word(text string, next fieldKind) (mask, problem) {
 	case dstWord:
 		d.west -= 3600
 		return maskDST | maskSummer, fine
-	case unitWord:
-		d.unit = w.value
-		return 0, fine
-	case isoTimeWord:
-		if d.have&maskDate != maskDate || next != numberField && next != timeField && next != dateField {
+	case unitWord, isoTimeWord:
+		if d.unit != unitNone || w.kind == isoTimeWord && d.have&maskDate != maskDate {
 			return 0, badFormat
 		}
-		d.unit = unitTime
+		d.unit = w.value
 		return 0, fine
 	case reservedWord:
 		return d.reservedWord(w.value)
@@ -711,7 +685,7 @@ func (d *decoder) reservedWord(w int) (mask, problem) {
 	switch w {
 	case earlyDate, lateDate, epochDate:
 		d.reserved = w
-		return maskReserved, fine
+		return maskDate | maskTime | maskZone, fine // no other field may give a part of the value
 	}
 	d.reserved = -1
 	if w == zuluTime {

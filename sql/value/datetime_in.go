@@ -85,7 +85,7 @@ func (p problem) err(typ, text string) error {
 		return fieldOverflow(text)
 	case monthDayRange:
 		return sqlerr.New(sqlerr.DatetimeFieldOverflow, `date/time field value out of range: "%s"`, text).
-			WithHint(`Perhaps you need a different "datestyle" setting.`)
+			WithHint(`Perhaps you need a different "DateStyle" setting.`)
 	case zoneRange:
 		return sqlerr.New(sqlerr.InvalidTimeZoneDisplacement, `time zone displacement out of range: "%s"`, text)
 	}

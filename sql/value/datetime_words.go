@@ -102,25 +102,13 @@ func dateWord(s string) (word, bool) {
 		return word{isoTimeWord, unitTime}, true
 	case "dst":
 		return word{dstWord, 0}, true
-	case "y":
-		return word{unitWord, unitYear}, true
-	case "m":
-		return word{unitWord, unitMonth}, true
-	case "d":
-		return word{unitWord, unitDay}, true
-	case "h":
-		return word{unitWord, unitHour}, true
-	case "mm":
-		return word{unitWord, unitMinute}, true
-	case "s":
-		return word{unitWord, unitSecond}, true
 	case "j", "jd", "julian":
 		return word{unitWord, unitJulian}, true
-	case "dow", "doy", "isodow", "isoyear":
+	case "y", "m", "d", "h", "mm", "s", "dow", "doy", "isodow", "isoyear":
 		return word{unitWord, unitOther}, true
 	case "-infinity":
 		return word{reservedWord, earlyDate}, true
-	case "infinity":
+	case "infinity", "+infinity":
 		return word{reservedWord, lateDate}, true
 	case "epoch":
 		return word{reservedWord, epochDate}, true
@@ -147,7 +135,7 @@ func intervalUnit(s string) (unit int, ok bool) {
 		return unitMillisecond, true
 	case "s", "sec", "secs", "second", "seconds":
 		return unitSecond, true
-	case "m", "min", "mins", "minute", "minutes":
+	case "m", "mm", "min", "mins", "minute", "minutes":
 		return unitMinute, true
 	case "h", "hr", "hrs", "hour", "hours":
 		return unitHour, true

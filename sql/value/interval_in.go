@@ -186,7 +186,7 @@ func addInt64(sum *int64, n int64) bool {
 func (v *intervalSum) decode(fs []field, allowed int, style string) problem {
 	negative := style == "sql_standard" && leadingSign(fs)
 	var have mask
-	ago := false
+	ago, needsNumber := false, false
 	unit := unitNone
 	minutesFirst := allowed == fieldMinute|fieldSecond
 	for i := len(fs) - 1; i >= 0; i-- {
@@ -196,12 +196,12 @@ func (v *intervalSum) decode(fs []field, allowed int, style string) problem {
 		case stringField, specialField:
 			u, ok := intervalUnit(f.text)
 			switch {
-			case !ok:
+			case !ok, needsNumber, u == unitAgo && i < len(fs)-1:
 				return badFormat
 			case u == unitAgo:
 				ago = true
 			}
-			unit = u
+			unit, needsNumber = u, u != unitAgo
 			continue
 		case timeField:
 			if p := v.setTime(f.text, minutesFirst); p != fine {
@@ -240,9 +240,9 @@ func (v *intervalSum) decode(fs []field, allowed int, style string) problem {
 		if got&have != 0 {
 			return badFormat
 		}
-		have |= got
+		have, needsNumber = have|got, false
 	}
-	if have == 0 {
+	if have == 0 || needsNumber {
 		return badFormat
 	}
 	if ago {

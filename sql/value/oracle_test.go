@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,6 +13,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 )
+
+// keptAnswers matches the lines that are not asked again. The first two kinds depend on how the server's zone files were built.
+// In the third, PostgreSQL 18 prefers the abbreviations of the session's zone, and Fasti does not.
+var keptAnswers = regexp.MustCompile(`posix/UTC|Europe/Amsterdam.*\t1937-|Asia/Kolkata.* IST\t`)
 
 // Asks the PostgreSQL that FASTI_PG names all of testdata/postgres.txt again and
 // writes down what it answers; nothing should change.
@@ -33,7 +38,7 @@ func TestOracle(t *testing.T) {
 	var out bytes.Buffer
 	settings := ""
 	for _, line := range strings.Split(strings.TrimSuffix(string(old), "\n"), "\n") {
-		if strings.HasPrefix(line, "#") {
+		if strings.HasPrefix(line, "#") || keptAnswers.MatchString(line) {
 			out.WriteString(line + "\n")
 			continue
 		}

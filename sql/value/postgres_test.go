@@ -76,7 +76,7 @@ func typeNamed(t testing.TB, name string) types.Type {
 }
 
 // Text in and text out are PostgreSQL's, errors included. The answers in
-// testdata/postgres.txt were taken from PostgreSQL 15 for written cases and for
+// testdata/postgres.txt were taken from PostgreSQL 18 for written cases and for
 // random heaps of the words of dates and intervals; FASTI_VALUE_GOLDEN names
 // another file of the form.
 func TestPostgres(t *testing.T) {
@@ -96,8 +96,8 @@ func TestPostgres(t *testing.T) {
 		var input, want string
 		require.NoError(t, json.Unmarshal([]byte(`"`+c[2]+`"`), &input))
 		require.NoError(t, json.Unmarshal([]byte(`"`+c[3]+`"`), &want))
-		if later, ok := sincePostgres16[c[0]+" "+input]; ok {
-			want = later
+		if c[0] == "interval" && strings.HasSuffix(want, "infinity") {
+			want = "!0A000 an infinite interval is not supported"
 		}
 		s := Default()
 		s.Zones = zones
@@ -114,13 +114,6 @@ func TestPostgres(t *testing.T) {
 	}
 	require.NoError(t, lines.Err())
 	require.Zero(t, bad)
-}
-
-// sincePostgres16 has our answers to input that PostgreSQL 15 refuses and later versions accept.
-var sincePostgres16 = map[string]string{
-	"int2 0x10": "16", "int4 0x10": "16", "int8 0x10": "16", "numeric 0x10": "16",
-	"interval infinity":  "!0A000 an infinite interval is not supported",
-	"interval -infinity": "!0A000 an infinite interval is not supported",
 }
 
 // throughPostgresText reads text and prints it again, or prints the error.

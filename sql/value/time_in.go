@@ -74,7 +74,7 @@ func (d *decoder) decodeTime(fs []field) problem {
 				got |= maskZone
 			}
 		case timeField:
-			got, p = d.time(f.text)
+			got, p = d.timeAfterUnit(f.text)
 		case signedField:
 			got = maskZone
 			d.west, p = decodeOffset(f.text)
@@ -93,11 +93,7 @@ func (d *decoder) decodeTime(fs []field) problem {
 				got, p = d.dateNumber(f.text, false, d.have|maskDate)
 			}
 		default:
-			var next fieldKind = stringField
-			if i+1 < len(fs) {
-				next = fs[i+1].kind
-			}
-			got, p = d.timeWord(f.text, next)
+			got, p = d.timeWord(f.text)
 		}
 		if p != fine {
 			return p
@@ -122,14 +118,14 @@ func (d *decoder) zoneName(text string) (mask, problem) {
 }
 
 // timeWord is word where dates count for nothing.
-func (d *decoder) timeWord(text string, next fieldKind) (mask, problem) {
+func (d *decoder) timeWord(text string) (mask, problem) {
 	w, ok := dateWord(text)
 	if _, abbrev := findAbbrev(cutWord(text)); abbrev || !ok {
-		return d.word(text, next)
+		return d.word(text)
 	}
 	switch {
 	case w.kind == isoTimeWord:
-		if next != numberField && next != timeField && next != dateField {
+		if d.unit != unitNone {
 			return 0, badFormat
 		}
 		d.unit = unitTime
@@ -143,11 +139,14 @@ func (d *decoder) timeWord(text string, next fieldKind) (mask, problem) {
 	case w.kind == monthWord, w.kind == dayWord:
 		return 0, badFormat
 	}
-	return d.word(text, next)
+	return d.word(text)
 }
 
 // finishTime checks what the fields amount to and settles hour and offset.
 func (d *decoder) finishTime() problem {
+	if d.unit != unitNone { // its number is missing
+		return badFormat
+	}
 	switch {
 	case d.meridiem != 0 && d.hour > 12:
 		return fieldRange

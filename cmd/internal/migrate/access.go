@@ -29,23 +29,23 @@ func (p *planner) addAccess(ctx context.Context, target connection) error {
 	return nil
 }
 
-// addMemberships names the options of PostgreSQL 16 where they matter, so that the target refuses
-// such a membership instead of widening it. Several grants of one role to one member count together.
+// addMemberships names INHERIT unless both the role and its membership have it, because a later ALTER ROLE would not
+// change the membership. Several grants of one role to one member count together.
 func (p *planner) addMemberships(ctx context.Context) {
-	for _, row := range p.query(ctx, `SELECT role, format('%I TO %I', role, member), can_set OR inherits, concat_ws(', ',
-			CASE WHEN is_admin THEN 'ADMIN OPTION' END, CASE WHEN NOT can_set THEN 'SET FALSE' END, 'INHERIT ' || nullif(inherits, rolinherit)),
+	for _, row := range p.query(ctx, `SELECT role, format('%I TO %I', role, member), can_set OR inherits OR NOT rolcreaterole, concat_ws(', ',
+			CASE WHEN is_admin THEN 'ADMIN OPTION' END, CASE WHEN NOT can_set THEN 'SET FALSE' END, CASE WHEN NOT (inherits AND rolinherit) THEN 'INHERIT ' || inherits END),
 			format('REVOKE %I FROM %I', role, member)
-		FROM (SELECT r.rolname AS role, u.rolname AS member, u.rolinherit, bool_or(admin_option) AS is_admin,
+		FROM (SELECT r.rolname AS role, u.rolname AS member, u.rolinherit, u.rolcreaterole, bool_or(admin_option) AS is_admin,
 				bool_or(coalesce((to_jsonb(m)->>'set_option')::bool, true)) AS can_set,
 				bool_or(coalesce((to_jsonb(m)->>'inherit_option')::bool, u.rolinherit)) AS inherits
 			FROM pg_auth_members m JOIN pg_roles r ON r.oid = roleid JOIN pg_roles u ON u.oid = m.member
-			WHERE u.rolname !~ '^pg_' GROUP BY 1, 2, 3) g ORDER BY 2`) {
-		role, grant, givesPrivileges, options := row[0], row[1], row[2] == "t", row[3]
+			WHERE u.rolname !~ '^pg_' GROUP BY 1, 2, 3, 4) g ORDER BY 2`) {
+		role, grant, isNeeded, options := row[0], row[1], row[2] == "t", row[3]
 		if options != "" {
 			grant += " WITH " + options
 		}
 		switch {
-		case !givesPrivileges: // since PostgreSQL 16, CREATE ROLE gives its creator such a grant
+		case !isNeeded: // since PostgreSQL 16, CREATE ROLE gives its creator such a grant
 			p.notes = append(p.notes, fmt.Sprintf("the grant of %s is left out, because it gives no privileges; "+
 				"in Fasti, a role with CREATEROLE administers all roles but superusers", row[1]))
 		case strings.HasPrefix(role, "pg_"): // Fasti cannot grant all of the predefined roles

@@ -66,8 +66,7 @@ func TestParseArchive(t *testing.T) {
 func TestStepOf(t *testing.T) {
 	for _, c := range []struct{ kind, dumped, want string }{
 		{"SEQUENCE", "CREATE UNLOGGED SEQUENCE s;", "CREATE SEQUENCE s;"},
-		{"ACL", "GRANT SELECT,MAINTAIN,UPDATE ON TABLE t TO r;", "GRANT SELECT,UPDATE ON TABLE t TO r;"},
-		{"ACL", "GRANT MAINTAIN ON TABLE t TO r;\nGRANT MAINTAIN,UPDATE ON TABLE t TO s;", "\nGRANT UPDATE ON TABLE t TO s;"},
+		{"ACL", "GRANT SELECT,MAINTAIN ON TABLE t TO r;", "GRANT SELECT,MAINTAIN ON TABLE t TO r;"},
 	} {
 		require.Equal(t, c.want, stepOf(entry{kind: c.kind, create: c.dumped}).sql)
 	}

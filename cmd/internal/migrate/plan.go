@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,12 +124,6 @@ func readPlan(ctx context.Context, w *worker, j *journal, entries []entry, piece
 
 const notCopied = "fasti migrate does not copy this kind of object"
 
-// These find a privilege of PostgreSQL 17 in a list, and a statement that has no other. The rest can move.
-var (
-	maintainPrivilege = regexp.MustCompile(`(GRANT [A-Z,]+),MAINTAIN\b|(GRANT )MAINTAIN,`)
-	onlyMaintain      = regexp.MustCompile(`(?m)^(ALTER DEFAULT PRIVILEGES .* )?GRANT MAINTAIN ON .*;$`)
-)
-
 func (p *planner) addEntries(entries []entry) {
 	byID := map[string]*step{}
 	p.byID = byID
@@ -235,7 +228,7 @@ func stepOf(e entry) *step {
 		}
 		s.label, s.undo = "comment on "+e.name, commentTarget.FindString(s.sql)+"NULL"
 		if e.kind == "ACL" {
-			s.label, s.sql = "privileges on "+e.name, maintainPrivilege.ReplaceAllString(onlyMaintain.ReplaceAllString(s.sql, ""), "$1$2")
+			s.label = "privileges on " + e.name
 			s.undo, s.grants = invertGrants(s.sql)
 			s.owner = e.owner
 		}
@@ -245,7 +238,6 @@ func stepOf(e entry) *step {
 	case "USER MAPPING", "SERVER", "FOREIGN DATA WRAPPER", "FOREIGN TABLE": // options may hold a password, which must not reach the target's log
 		s.sql, s.refusal = "", notCopied
 	case "DEFAULT ACL":
-		s.sql = maintainPrivilege.ReplaceAllString(onlyMaintain.ReplaceAllString(s.sql, ""), "$1$2")
 		s.undo, _ = invertGrants(s.sql)
 		s.phase = afterVerification
 	case "CHECK CONSTRAINT", "CONSTRAINT":

@@ -23,7 +23,7 @@ INSERT INTO t VALUES (1, 'a', 1) ON CONFLICT DO NOTHING
 INSERT INTO t VALUES (1, 'x', 5), (2, 'y', 0), (3, 'z', 0) ON CONFLICT (id) DO UPDATE SET n = excluded.n WHERE excluded.n > 0
 INSERT INTO t VALUES (9, 'a', 5) ON CONFLICT (u) DO UPDATE SET id = excluded.id
 INSERT INTO t VALUES (9, 'q', 6), (10, 'r', 6) ON CONFLICT (id) DO UPDATE SET u = excluded.u, n = excluded.n
-ALTER TABLE t REPLICA IDENTITY FULL
+ALTER TABLE t DROP twice, REPLICA IDENTITY FULL
 INSERT INTO t VALUES (9, 'q', 7), (11, 's', 6) ON CONFLICT (id) DO UPDATE SET u = excluded.u, n = excluded.n
 MERGE INTO t USING generate_series(1, 4) i ON id = i WHEN MATCHED AND i = 2 THEN DELETE WHEN MATCHED THEN UPDATE SET n = 8
   WHEN NOT MATCHED THEN INSERT VALUES (i)

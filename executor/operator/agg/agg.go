@@ -220,7 +220,7 @@ func (c *call) renew() (err error) {
 			return err
 		}
 		c.state = c.sorted
-	} else if c.state, strict, err = newState(g.Func, ts, g.T); err != nil {
+	} else if c.state, strict, err = newStateOf(nil, g, ts); err != nil {
 		return err
 	}
 	if strict {
@@ -317,6 +317,9 @@ func (a *Aggregate) watch(c *call) {
 	if c.sorted != nil {
 		c.sorted.q, c.sorted.grown = a.q, a.grown
 		s = c.sorted.inner
+	}
+	if s, ok := s.(*fold); ok {
+		s.q = a.q
 	}
 	if s, ok := s.(interface{ keeps() *texts }); ok {
 		s.keeps().grown = a.grown

@@ -51,6 +51,11 @@
 // some DISTINCT calls can be split: their partial state is one Bytes column with the values (type collected).
 // A Partial returns its groups whenever those lists reach an eighth of the text budget.
 //
+// # User-defined aggregates
+//
+// The state of a CREATE AGGREGATE is one value, from which an expression computes the next for each row (type fold).
+// It has no partial state either.
+//
 // # Invariants
 //
 //   - A1: update receives only Flat vectors and selected rows. For a strict aggregate, no argument

@@ -24,7 +24,7 @@ func (j *jsonTexts) update(gids []uint32, args []*vector.Vector, sel []uint16) e
 		j.buf = j.buf[:0]
 		if j.object {
 			if args[0].IsNull(int(r)) {
-				return sqlerr.New(sqlerr.InvalidParameterValue, "field name must not be null")
+				return sqlerr.New(sqlerr.NullValueNotAllowed, "null value not allowed for object key")
 			}
 			j.buf = append(appendMemberName(j.buf, args[0].Bytes(int(r))), " : "...)
 			j.buf = appendJSONText(j.buf, args[1], int(r))

@@ -91,7 +91,7 @@ func newSorted(g physical.Agg, ts []types.Type) (s *sorted, strict bool, err err
 		strict = sig.Strict
 		s.set, err = newOrderedSet(sig, ts, g.T)
 	} else {
-		s.inner, strict, err = newState(g.Func, ts, g.T)
+		s.inner, strict, err = newStateOf(nil, g, ts)
 	}
 	if err != nil {
 		return nil, false, err

@@ -25,6 +25,7 @@ type call struct {
 	start, end vector.Datum
 
 	// For aggregates.
+	q      *op.Context // set by evaluate
 	strict bool
 	totals *agg.Totals // nil where they never answer the call
 	in     input
@@ -84,7 +85,12 @@ func (c *call) bytes() int64 {
 }
 
 // states returns states of the aggregate without groups.
-func (c *call) states() (*agg.States, error) { return agg.NewStates(c.n.Func, c.ts, c.n.T) }
+func (c *call) states() (*agg.States, error) {
+	if c.n.Fold != nil {
+		return agg.NewFoldStates(c.q, c.n, c.ts)
+	}
+	return agg.NewStates(c.n.Func, c.ts, c.n.T)
+}
 
 // argument is a column or a value that does not depend on the row.
 type argument struct {
@@ -127,7 +133,7 @@ func newCall(n *physical.WindowCall) (*call, error) {
 
 // evaluate evaluates what does not depend on the row.
 func (c *call) evaluate(q *op.Context) (err error) {
-	if c.evaluated {
+	if c.q = q; c.evaluated {
 		return nil
 	}
 	c.evaluated = true

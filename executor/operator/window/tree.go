@@ -38,6 +38,9 @@ func newTree(states *agg.States) *tree {
 
 // overTree computes an aggregate over any frames.
 func (c *call) overTree(in *input, f *frame) (*result, error) {
+	if c.n.Fold != nil {
+		return c.byFrames(in.k.q, f, in.addEachRow)
+	}
 	if c.tree == nil {
 		states, err := c.states()
 		if err != nil {
@@ -49,6 +52,23 @@ func (c *call) overTree(in *input, f *frame) (*result, error) {
 		return nil, err
 	}
 	return c.byFrames(in.k.q, f, func(out *agg.States, lo, hi []uint32) error { return c.tree.add(in, out, lo, hi) })
+}
+
+// addEachRow is tree.add for states that cannot be merged.
+func (in *input) addEachRow(out *agg.States, lo, hi []uint32) error {
+	var gids []uint32
+	for i := range lo {
+		for from := int(lo[i]); from < int(hi[i]); from += vector.MaxRows {
+			to := min(from+vector.MaxRows, int(hi[i]))
+			gids = dirty(gids, to-from)
+			fill(gids, uint32(i))
+			args, sel := in.window(from, to)
+			if err := out.Update(gids, args, sel); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // byFrames returns the results over frames, whose stretches add adds to groups.

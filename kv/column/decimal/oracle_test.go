@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -26,6 +27,10 @@ var expressions = map[string]string{
 	"typmod": "$1::numeric::numeric($2)",
 }
 
+// integerPower matches a power with a whole exponent. PostgreSQL 16 has changed the scale of its result. Fasti keeps
+// that of version 15, because the entries of an index on such a power must still be found.
+var integerPower = regexp.MustCompile(`^power\|[^|]*\|[-+]?\d+(\.0*)?(e\d+)?\|`)
+
 // Asks the PostgreSQL that FASTI_PG names all of testdata/postgres.txt again and
 // writes down what it answers; nothing should change.
 func TestOracle(t *testing.T) {
@@ -40,7 +45,7 @@ func TestOracle(t *testing.T) {
 	require.NoError(t, err)
 	var out bytes.Buffer
 	for _, line := range strings.Split(strings.TrimSuffix(string(old), "\n"), "\n") {
-		if strings.HasPrefix(line, "#") {
+		if strings.HasPrefix(line, "#") || integerPower.MatchString(line) {
 			out.WriteString(line + "\n")
 			continue
 		}

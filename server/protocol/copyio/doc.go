@@ -1,4 +1,4 @@
-// Package copyio reads and writes the data of COPY in PostgreSQL 15's text, CSV and binary formats.
+// Package copyio reads and writes the data of COPY in PostgreSQL 18's text, CSV and binary formats.
 // A Reader parses the bytes of COPY FROM STDIN into batches, and a Writer formats batches for COPY
 // TO STDOUT. The package does no I/O: a Reader pulls pieces of input from a function, and a Writer
 // appends to the caller's slice.

@@ -15,7 +15,7 @@ type verdict uint8
 const (
 	wholeLine verdict = iota
 	cutLine           // the line's end has not been read yet
-	endMarker         // \. behind the line, which may be empty
+	endMarker         // the line is \. alone; in CSV too, because psql before version 18 ends the data of a script so
 )
 
 // readLine takes the next line from the buffer, without its ending. end is true
@@ -45,7 +45,7 @@ func (r *Reader) readLine() (line []byte, end bool, err error) {
 			if err := r.drain(); err != nil {
 				return nil, false, err
 			}
-			return b[:size], size == 0, nil
+			return nil, true, nil
 		case atEnd:
 			r.pos += len(b)
 			r.line += inner
@@ -145,6 +145,9 @@ func (r *Reader) scan(b []byte, atEnd bool) (size, next int, inner int64, v verd
 			}
 			if b[i+1] == '.' {
 				n, v, err := r.marker(b[i+2:], atEnd)
+				if v == endMarker && i > 0 {
+					return 0, 0, inner, 0, markerNotAlone()
+				}
 				if err != nil || v != wholeLine {
 					return i, i + 2 + n, inner, v, err
 				}
@@ -179,7 +182,7 @@ func (r *Reader) marker(b []byte, atEnd bool) (n int, v verdict, err error) {
 		case c == '\n' && !csv:
 			return 0, 0, wrongStyle
 		case c != '\r' && !csv:
-			return 0, 0, badFormat("end-of-copy marker corrupt")
+			return 0, 0, markerNotAlone()
 		case c != '\r':
 			return 0, wholeLine, nil
 		}
@@ -189,7 +192,7 @@ func (r *Reader) marker(b []byte, atEnd bool) (n int, v verdict, err error) {
 	case cut:
 		return 0, cutLine, nil
 	case c != '\r' && c != '\n' && !csv:
-		return 0, 0, badFormat("end-of-copy marker corrupt")
+		return 0, 0, markerNotAlone()
 	case c != '\r' && c != '\n':
 		return 0, wholeLine, nil
 	case r.ending == endingLF && c != '\n', r.ending == endingCRLF && c != '\n', r.ending == endingCR && c != '\r':
@@ -197,6 +200,8 @@ func (r *Reader) marker(b []byte, atEnd bool) (n int, v verdict, err error) {
 	}
 	return i + 1, endMarker, nil
 }
+
+func markerNotAlone() error { return badFormat("end-of-copy marker is not alone on its line") }
 
 // strayReturn and strayNewline are the errors of a line end unlike the first.
 func strayReturn(csv bool) *sqlerr.Error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -37,6 +38,11 @@ func TestOracle(t *testing.T) {
 			break
 		}
 		require.NoError(t, err)
+		// Since version 18, \. does not end CSV. Fasti lets it, because psql 15 to 17 send it at the end of a script's data.
+		if strings.Contains(g.Options, "csv") && bytes.Contains(g.Data, []byte(`\.`)) {
+			require.NoError(t, enc.Encode(g))
+			continue
+		}
 		_, err = c.Exec(ctx, "drop table if exists e; create table e("+g.Columns+")", pgx.QueryExecModeSimpleProtocol)
 		require.NoError(t, err)
 		outs := g.Out

@@ -150,7 +150,7 @@ func describe(err error) string {
 
 // COPY FROM gives PostgreSQL's rows, or its error with class, message, hint and
 // context, and COPY TO its bytes. The answers in testdata/postgres.jsonl were
-// taken from PostgreSQL 15 for written and random data; FASTI_COPY_GOLDEN names
+// taken from PostgreSQL 18 for written and random data; FASTI_COPY_GOLDEN names
 // another file of the form.
 func TestPostgres(t *testing.T) {
 	f, err := os.Open(cmp.Or(os.Getenv("FASTI_COPY_GOLDEN"), "testdata/postgres.jsonl"))

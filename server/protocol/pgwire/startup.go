@@ -28,6 +28,9 @@ var errSilent = errors.New("connection closed")
 // startup reads packets up to the StartupMessage. A cancel request is delivered
 // and answered by errSilent.
 func (c *conn) startup() (Startup, error) {
+	if err := c.acceptDirectTLS(); err != nil {
+		return Startup{}, err
+	}
 	for asked := 0; ; asked++ {
 		packet, err := c.startupPacket()
 		if err != nil {

@@ -34,7 +34,7 @@ func IsForAudit(name string) bool {
 
 // IsFixedAtLogin reports whether a session keeps the value that a parameter had at its start.
 func IsFixedAtLogin(name string) bool {
-	return strings.EqualFold(name, LogConnectionsName) || strings.EqualFold(name, LogDisconnectionsName)
+	return strings.EqualFold(name, LogConnectionsName) || strings.EqualFold(name, LogDisconnectionsName) || strings.EqualFold(name, ServerVersionName)
 }
 
 // SetAuditDefaults sets the defaults of the parameters in a Policy. It must be called before the registry is shared.

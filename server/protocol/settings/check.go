@@ -3,6 +3,7 @@ package settings
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -167,7 +168,7 @@ func millisecondsFrom(name string, least int64) func(string) (string, error) {
 			return "", Invalid(name, text).WithHint("Value exceeds integer range.")
 		case ms < least:
 			return "", sqlerr.New(sqlerr.InvalidParameterValue,
-				"%d ms is outside the valid range for parameter %q (%d .. %d)", ms, name, least, math.MaxInt32)
+				"%d ms is outside the valid range for parameter %q (%d ms .. %d ms)", ms, name, least, math.MaxInt32)
 		case ms < 0:
 			return strconv.FormatInt(ms, 10), nil
 		}
@@ -336,12 +337,14 @@ func splitIdentifiers(text string) (names []string, ok bool) {
 	}
 }
 
-// ascii replaces what is not printable ASCII by question marks, byte by byte.
+// ascii writes each byte that is not printable ASCII in hexadecimal.
 func ascii(text string) (string, error) {
-	b := []byte(text)
-	for i, c := range b {
+	var b []byte
+	for _, c := range []byte(text) {
 		if c < ' ' || c > '~' {
-			b[i] = '?'
+			b = fmt.Appendf(b, `\x%02x`, c)
+		} else {
+			b = append(b, c)
 		}
 	}
 	return string(b), nil
@@ -398,7 +401,7 @@ func dateStyle(text string) (string, error) {
 		}
 	}
 	if conflict {
-		return "", Invalid("DateStyle", text).WithDetail(`Conflicting "datestyle" specifications.`)
+		return "", Invalid("DateStyle", text).WithDetail(`Conflicting "DateStyle" specifications.`)
 	}
 	if style == value.German.String() {
 		order = cmp.Or(order, "DMY")

@@ -24,7 +24,7 @@ func TestSettings(t *testing.T) {
 		{"statement_timeout", "2.5", "2ms"},
 		{"statement_timeout", "1 S", `22023 invalid value for parameter "statement_timeout": "1 S"`},
 		{"statement_timeout", "nan", `22023 invalid value for parameter "statement_timeout": "nan"`},
-		{"statement_timeout", "-1s", `22023 -1000 ms is outside the valid range for parameter "statement_timeout" (0 .. 2147483647)`},
+		{"statement_timeout", "-1s", `22023 -1000 ms is outside the valid range for parameter "statement_timeout" (0 ms .. 2147483647 ms)`},
 		{"extra_float_digits", "-15", "-15"},
 		{"extra_float_digits", "-16", `22023 -16 is outside the valid range for parameter "extra_float_digits" (-15 .. 3)`},
 		{"extra_float_digits", "1s", `22023 invalid value for parameter "extra_float_digits": "1s"`},

@@ -20,6 +20,8 @@ type Values struct {
 	// SessionUser is session_authorization. Role is the role of SET ROLE, or "" if there is none.
 	SessionUser, Role string
 	ApplicationName   string
+	// ServerVersion is the major version of PostgreSQL that the session is told.
+	ServerVersion int
 	// Format says how values are read and written as text: TimeZone, DateStyle and the like.
 	Format value.Settings
 	// ClientEncoding is nil if the client's text needs no conversion.
@@ -125,6 +127,7 @@ func (v *Variables) rebuild() {
 	values := &Values{
 		SessionUser:              v.text("session_authorization"),
 		ApplicationName:          v.text("application_name"),
+		ServerVersion:            v.serverVersion(),
 		Format:                   v.format(),
 		ClientEncoding:           checked(charset.Lookup(v.text("client_encoding"))),
 		DefaultIsolation:         v.text("default_transaction_isolation"),

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
@@ -164,6 +165,8 @@ func (v *Variables) resetValue(key string) (text string, ok bool) {
 	switch d := v.registry.byName[key]; {
 	case d == nil:
 		return "", false
+	case key == "server_version", key == "server_version_num":
+		return strconv.Itoa(v.serverVersion()) + strings.TrimPrefix(d.Default, strconv.Itoa(NewestVersion)), true
 	case IsFixedAtLogin(key):
 		return v.systemAtLogin.valueOf(key, d), true
 	default:

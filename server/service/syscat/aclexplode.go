@@ -12,11 +12,11 @@ import (
 )
 
 // aclItem matches grantee=privileges/grantor.
-var aclItem = regexp.MustCompile(`^((?:"[^"]*")+|[^="]*)=((?:[arwdDxtXUCTc]\*?)*)/((?:"[^"]*")+|[^"]+)$`)
+var aclItem = regexp.MustCompile(`^((?:"[^"]*")+|[^="]*)=((?:[arwdDxtXUCTcm]\*?)*)/((?:"[^"]*")+|[^"]+)$`)
 
 var privilegeWords = map[rune]string{
 	'a': "INSERT", 'r': "SELECT", 'w': "UPDATE", 'd': "DELETE", 'D': "TRUNCATE", 'x': "REFERENCES", 't': "TRIGGER",
-	'X': "EXECUTE", 'U': "USAGE", 'C': "CREATE", 'T': "TEMPORARY", 'c': "CONNECT",
+	'X': "EXECUTE", 'U': "USAGE", 'C': "CREATE", 'T': "TEMPORARY", 'c': "CONNECT", 'm': "MAINTAIN",
 }
 
 // explodeACL is aclexplode. Fasti represents the type aclitem as text.

@@ -15,7 +15,7 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// postgres is what PostgreSQL 15 says of itself; gen.go makes it. Its members are
+// postgres is what PostgreSQL 18 says of itself; gen.go makes it. Its members are
 // lines of COPY's text format:
 //
 //	relations   namespace, name, OID, kind, columns; a column is name:type:modifier
@@ -91,6 +91,17 @@ func unescape(field string) *string {
 // name is a qualified name of a relation.
 type name struct{ namespace, name string }
 
+// formerColumns are columns that PostgreSQL has dropped since version 15, in the archive's notation. Its older
+// tools read them whatever version they are told. They follow the other columns, and pg_attribute leaves them out.
+var formerColumns = map[string]string{
+	"pg_attribute": "attcacheoff:23:-1", "pg_collation": "colliculocale:25:-1", "pg_database": "daticulocale:25:-1",
+	"element_types": "domain_default:1043:-1", "pg_backend_memory_contexts": "parent:25:-1",
+	"pg_stat_progress_vacuum": "max_dead_tuples:20:-1 num_dead_tuples:20:-1",
+	"pg_stat_wal":             "wal_write:20:-1 wal_sync:20:-1 wal_write_time:701:-1 wal_sync_time:701:-1",
+	"pg_stat_bgwriter": "checkpoints_timed:20:-1 checkpoints_req:20:-1 checkpoint_write_time:701:-1 checkpoint_sync_time:701:-1 " +
+		"buffers_checkpoint:20:-1 buffers_backend:20:-1 buffers_backend_fsync:20:-1",
+}
+
 // relations returns every relation of pg_catalog and information_schema.
 func relations() map[name]*relation {
 	all := make(map[name]*relation, 256)
@@ -99,7 +110,7 @@ func relations() map[name]*relation {
 		r.def = &schema.Table{
 			ID: schema.TableID(number32(*row[2])), Namespace: *row[0], Name: *row[1], Time: -1, Partitions: 1,
 		}
-		for i, c := range strings.Fields(*row[4]) {
+		for i, c := range strings.Fields(*row[4] + " " + formerColumns[*row[1]]) {
 			c, notNull := strings.CutSuffix(c, "!")
 			part := strings.Split(c, ":")
 			oid := number32(part[1])

@@ -10,7 +10,7 @@ import (
 // a relation's name is read as rows of that relation.
 func TestArchive(t *testing.T) {
 	all := relations()
-	require.Len(t, all, 208)
+	require.Len(t, all, 213)
 	for n, rel := range all {
 		s, err := rel.archived()
 		require.NoError(t, err, "%s", n.name)

@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -9,27 +10,33 @@ import (
 )
 
 // counterSources are the cumulative statistics that monitoring tools read. Fasti has no background
-// writer, WAL archiver or recovery conflicts, so their counters are 0.
+// writer, checkpointer, WAL archiver or recovery conflicts, so their counters are 0.
 func counterSources() map[string]source {
 	return map[string]source{
 		"pg_stat_database": {
 			columns: "datid datname numbackends xact_commit xact_rollback tup_returned tup_fetched tup_inserted tup_updated tup_deleted " +
-				"conflicts deadlocks active_time sessions",
+				"conflicts deadlocks active_time sessions blks_read blks_hit temp_files temp_bytes blk_read_time blk_write_time",
 			rows: (*Reader).databaseStatisticRows, live: true,
 		},
 		"pg_stat_database_conflicts": {rows: func(r *Reader, e *emitter) error {
-			r.each("pg_database", func(w row) { e.add(w.oid("oid"), w.text("datname"), 0, 0, 0, 0, 0) })
+			r.each("pg_database", func(w row) { e.add(w.oid("oid"), w.text("datname"), 0, 0, 0, 0, 0, 0) })
 			return nil
 		}},
-		"pg_stat_bgwriter": {rows: func(r *Reader, e *emitter) error {
-			e.add(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, timestamp(r.started))
-			return nil
-		}},
+		"pg_stat_bgwriter":     {rows: (*Reader).zeroCounters},
+		"pg_stat_checkpointer": {rows: (*Reader).zeroCounters},
 		"pg_stat_archiver": {columns: "archived_count failed_count stats_reset", rows: func(r *Reader, e *emitter) error {
 			e.add(0, 0, timestamp(r.started))
 			return nil
 		}},
 	}
+}
+
+// zeroCounters adds one row in which all columns but stats_reset are 0.
+func (r *Reader) zeroCounters(e *emitter) error {
+	row := slices.Repeat([]any{0}, len(e.ordinals))
+	row[e.rel.def.Column("stats_reset")] = timestamp(r.started)
+	e.add(row...)
+	return nil
 }
 
 // counters returns the sums over all nodes.
@@ -53,7 +60,8 @@ func (r *Reader) databaseStatisticRows(e *emitter) error {
 			active += t.Kinds[i].Time
 		}
 		e.add(w.oid("oid"), w.text("datname"), sessions[w.text("datname")], t.Commits, t.Rollbacks, t.RowsRead, t.RowsReturned,
-			t.RowsInserted, t.RowsUpdated, t.RowsDeleted, 0, t.Deadlocks, milliseconds(float64(active)), t.Sessions)
+			t.RowsInserted, t.RowsUpdated, t.RowsDeleted, 0, t.Deadlocks, milliseconds(float64(active)), t.Sessions,
+			0, 0, 0, 0, 0, 0) // not counted, but postgres_exporter skips a database that has NULL here
 	})
 	return nil
 }

@@ -57,7 +57,10 @@ func (r *Reader) constraintText(w row, pretty bool) string {
 		}
 	case 't':
 		b.WriteString("TRIGGER")
-	case 'c':
+	case 'c', 'n':
+		if w.text("conbin") == "" { // see notNullKind
+			return "NOT NULL " + quoteAll(r.columnNames(table, w.numbers("conkey")))
+		}
 		cond := laidOut(r.shown(w.text("conbin")), pretty)
 		if w.oid("contypid") != 0 {
 			cond = withValueKeyword(cond)

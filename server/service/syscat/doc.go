@@ -1,5 +1,5 @@
 // Package syscat computes the system tables and the functions that read them. System tables have no
-// stored rows. Their rows come from the catalog view, from PostgreSQL 15's description of its
+// stored rows. Their rows come from the catalog view, from PostgreSQL 18's description of its
 // built-in objects, and from live statistics, which package monitor collects from all nodes.
 //
 //	fasti.tables   tables, their time column and options, rows and bytes
@@ -8,12 +8,12 @@
 //	fasti.nodes    addresses, roles and state of the nodes
 //	fasti.jobs     progress of the nodes that are drained or decommissioned
 //	fasti.queries  statements that run, with their duration and memory
-//	pg_catalog, information_schema  every relation of PostgreSQL 15
+//	pg_catalog, information_schema  every relation of PostgreSQL 18
 //	timescaledb_information         TimescaleDB's views of hypertables, chunks, compression and jobs
 //
 // # Relations
 //
-// The archive postgres.zip, which gen.go generates from a PostgreSQL 15 server, lists the system
+// The archive postgres.zip, which gen.go generates from a PostgreSQL 18 server, lists the system
 // relations and their columns. It also has their rows for built-in objects: types, functions,
 // operators, casts and the catalogs themselves. A source (see catalogSources) adds the rows for
 // user objects. A relation without a source has only the archive's rows, if any.

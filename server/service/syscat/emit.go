@@ -81,7 +81,7 @@ func (e *emitter) add(values ...any) {
 
 // addFields appends a row of the archive.
 func (e *emitter) addFields(fields []*string) {
-	values := make([]any, len(fields))
+	values := make([]any, len(e.ordinals)) // formerColumns stay NULL
 	for i, f := range fields {
 		if f != nil {
 			values[i] = *f

@@ -19,7 +19,7 @@ func extensions() []extension {
 	return []extension{
 		{oidExtension, "fasti", "1.0", "functions over time, and the tables of the cluster"},
 		{oidTimescale, "timescaledb", "2.28.0", "Fasti's own implementation of TimescaleDB's functions and views"},
-		{oidStatements, StatementsExtension, "1.10", "execution statistics of SQL statements"},
+		{oidStatements, StatementsExtension, "1.12", "execution statistics of SQL statements"},
 	}
 }
 

@@ -174,7 +174,9 @@ func functionNamed(name string) code {
 		return (*call).resetStatements
 	case "fasti_is_input_of":
 		return (*call).isInputOf
-	case "pg_stat_clear_snapshot":
+	case "pg_restore_relation_stats", "pg_restore_attribute_stats": // Fasti samples the rows itself
+		return always(vector.BoolDatum(true))
+	case "pg_stat_clear_snapshot", "pg_clear_relation_stats", "pg_clear_attribute_stats":
 		return always(vector.StringDatum(""))
 	case "age", "mxid_age":
 		// Numbers of transactions do not wrap around in Fasti, so that nothing has to be

@@ -1,7 +1,7 @@
 //go:build ignore
 
-// Command gen writes postgres.zip: what PostgreSQL 15 says of its own catalogs. It
-// reads a fresh database of a PostgreSQL 15:
+// Command gen writes postgres.zip: what PostgreSQL 18 says of its own catalogs. It
+// reads a fresh database of a PostgreSQL 18:
 //
 //	go run server/service/syscat/gen.go -dsn postgres://postgres@127.0.0.1/postgres -o server/service/syscat/postgres.zip
 //
@@ -18,6 +18,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -25,6 +26,9 @@ import (
 
 // last is the first OID that is not a built-in object's.
 const last = "16384"
+
+// informationSchema is schema.InformationSchema. Catalogs store that OID, but each version of PostgreSQL has its own.
+const informationSchema = "13207"
 
 // relations lists every relation of the system's namespaces with its columns:
 // name, type without domains, modifier, and ! for NOT NULL.
@@ -39,10 +43,10 @@ WHERE c.relkind IN ('r', 'v') AND n.nspname IN ('pg_catalog', 'information_schem
 GROUP BY 1, 2, 3, 4 ORDER BY 1, 2`
 
 // Objects that Fasti has not: relations for oversized values, the procedural
-// language, collations of the operating system.
+// language, collations of the operating system and of Unicode.
 const (
 	toast   = "(SELECT oid FROM pg_class WHERE relnamespace = 99)"
-	foreign = "(SELECT oid FROM pg_collation WHERE oid >= 12000 AND collname <> 'ucs_basic' UNION ALL " +
+	foreign = "(SELECT oid FROM pg_collation WHERE oid >= 12000 OR collname IN ('unicode', 'pg_unicode_fast') UNION ALL " +
 		"SELECT objid FROM pg_depend WHERE deptype = 'e' AND refclassid = 'pg_extension'::regclass)"
 )
 
@@ -115,6 +119,11 @@ func run(dsn, path string) error {
 		return err
 	}
 	defer conn.Close(ctx)
+	var oid uint32
+	if err := conn.QueryRow(ctx, "SELECT 'information_schema'::regnamespace::oid").Scan(&oid); err != nil {
+		return err
+	}
+	theirSchema := regexp.MustCompile(fmt.Sprintf(`\b%d\b`, oid))
 	var file bytes.Buffer
 	z := zip.NewWriter(&file)
 	z.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) {
@@ -125,10 +134,12 @@ func run(dsn, path string) error {
 		if err != nil {
 			return err
 		}
-		if _, err := conn.PgConn().CopyTo(ctx, w, "COPY ("+query+") TO STDOUT"); err != nil {
+		var rows bytes.Buffer
+		if _, err := conn.PgConn().CopyTo(ctx, &rows, "COPY ("+query+") TO STDOUT"); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		return nil
+		_, err = w.Write(theirSchema.ReplaceAll(rows.Bytes(), []byte(informationSchema)))
+		return err
 	}
 	if err := member("relations", relations); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 
 func hbaSources() map[string]source {
 	return map[string]source{"pg_hba_file_rules": {
-		columns: "line_number type database user_name address netmask auth_method options error", rows: (*Reader).hbaRows, live: true,
+		columns: "rule_number file_name line_number type database user_name address netmask auth_method options error", rows: (*Reader).hbaRows, live: true,
 	}}
 }
 
@@ -30,9 +30,11 @@ func (r *Reader) hbaRows(e *emitter) error {
 		}
 		return list
 	}
+	file, _ := r.q.Session.Setting("hba_file")
+	valid := 0
 	for _, rule := range rules {
 		if rule.Err != nil {
-			e.add(rule.Line, nil, nil, nil, nil, nil, nil, nil, rule.Err.Error())
+			e.add(nil, file, rule.Line, nil, nil, nil, nil, nil, nil, nil, rule.Err.Error())
 			continue
 		}
 		var address, mask, options any
@@ -44,7 +46,8 @@ func (r *Reader) hbaRows(e *emitter) error {
 		if rule.ClientCert != "" {
 			options = []string{"clientcert=" + rule.ClientCert}
 		}
-		e.add(rule.Line, rule.Type, texts(rule.Databases), texts(rule.Users), address, mask, rule.WrittenMethod, options, nil)
+		valid++
+		e.add(valid, file, rule.Line, rule.Type, texts(rule.Databases), texts(rule.Users), address, mask, rule.WrittenMethod, options, nil)
 	}
 	return nil
 }

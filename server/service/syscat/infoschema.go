@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/ddl"
 )
 
 // informationSources are the views of information_schema. They show what the
@@ -361,10 +362,11 @@ func (r *Reader) eachConstraint(kinds string, f func(c, table row)) {
 // eachNotNull calls f for each column that is NOT NULL, which the standard calls a
 // check with a name of its own.
 func (r *Reader) eachNotNull(f func(table, column row, name string)) {
-	r.eachRelation("pr", func(w row, namespace string) {
+	r.eachRelation("pr", func(w row, _ string) {
+		t := r.view.TableByID(schema.TableID(w.oid("oid")))
 		for _, a := range r.find("pg_attribute", "attrelid", w.oid("oid")) {
-			if a.bool("attnotnull") && a.integer("attnum") > 0 && !a.bool("attisdropped") {
-				f(w, a, number10(int(w.oid("relnamespace")))+"_"+number10(int(w.oid("oid")))+"_"+number10(a.integer("attnum"))+"_not_null")
+			if t != nil && a.bool("attnotnull") && !a.bool("attisdropped") {
+				f(w, a, ddl.NotNullName(t, &t.Columns[t.Column(a.text("attname"))]))
 			}
 		}
 	})
@@ -426,7 +428,7 @@ func (r *Reader) used(c, w row) (table row, columns []int) {
 
 func (r *Reader) constraintColumnRows(e *emitter) error {
 	db := r.database()
-	r.eachConstraint("cpuf", func(c, w row) {
+	r.eachConstraint("cpufn", func(c, w row) {
 		table, columns := r.used(c, w)
 		for _, k := range columns {
 			e.add(db, r.namespaceName(table.oid("relnamespace")), table.text("relname"), r.columnName(table.oid("oid"), k),

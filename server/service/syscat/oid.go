@@ -40,7 +40,7 @@ const (
 	partKeyIndex               // the index of the primary key
 	partUnique                 // the constraint of an index
 	partRule                   // the rule of a view; a membership in a publication
-	partLabel                  // of an enum type, by its place
+	partLabel                  // of an enum type, by its place; the NOT NULL of a column; a membership in a role
 )
 
 // derived returns the OID of what has no record, and so no id, of its own: it

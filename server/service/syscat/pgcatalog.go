@@ -41,7 +41,7 @@ func catalogSources() map[string]source {
 		"pg_attrdef": {columns: "oid adrelid adnum adbin", rows: (*Reader).defaultRows},
 		"pg_constraint": {
 			columns: "oid conname connamespace contype convalidated conrelid conindid confupdtype confdeltype confmatchtype conislocal connoinherit conkey conbin " +
-				"condeferrable condeferred confrelid confkey conpfeqop conppeqop conffeqop confdelsetcols contypid",
+				"condeferrable condeferred confrelid confkey conpfeqop conppeqop conffeqop confdelsetcols contypid conenforced",
 			rows: (*Reader).constraintRows,
 		},
 		"pg_index": {
@@ -64,13 +64,14 @@ func catalogSources() map[string]source {
 		},
 		"pg_extension":  {columns: "oid extname extowner extnamespace extrelocatable extversion extconfig extcondition", rows: (*Reader).extensionRows},
 		"pg_proc":       {columns: procedureColumns, rows: (*Reader).procedureRows},
+		"pg_aggregate":  {columns: aggregateColumns, rows: (*Reader).aggregateRows},
 		"pg_language":   {columns: "oid lanname lanowner lanispl lanpltrusted", rows: (*Reader).languageRows},
 		"pg_init_privs": {columns: "objoid classoid objsubid privtype initprivs", rows: (*Reader).initialACLRows},
 		"pg_authid": {
 			columns: "oid rolname rolsuper rolinherit rolcreaterole rolcreatedb rolcanlogin rolreplication rolbypassrls rolconnlimit rolpassword rolvaliduntil",
 			rows:    (*Reader).roleRows,
 		},
-		"pg_auth_members":    {columns: "roleid member grantor admin_option", rows: (*Reader).memberRows},
+		"pg_auth_members":    {columns: "oid roleid member grantor admin_option inherit_option set_option", rows: (*Reader).memberRows},
 		"pg_db_role_setting": {columns: "setdatabase setrole setconfig", rows: (*Reader).roleSettingRows},
 		"pg_description":     {columns: "objoid classoid objsubid description", rows: (*Reader).descriptionRows},
 		"pg_shdescription":   {columns: "objoid classoid description", rows: (*Reader).sharedDescriptionRows},
@@ -243,6 +244,11 @@ func (r *Reader) classRows(e *emitter) error {
 			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
 			options:  earlyKeys.Options(t), rows: r.sampledRows(t), security: t.RowSecurity, identity: t.Feed.Identity,
 		}
+		for i := range t.Columns {
+			if r.notNullKind(t, &t.Columns[i]) == "c" {
+				c.checks++
+			}
+		}
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil
 		}
@@ -289,9 +295,10 @@ func (r *Reader) classRows(e *emitter) error {
 }
 
 func (r *Reader) attributeRows(e *emitter) error {
+	defaultTarget := valueIf(r.version < 17, -1) // of the statistics; later versions have NULL
 	add := func(relation uint32, c column) {
 		f := r.typeFacts(c.typ)
-		e.add(relation, c.name, c.typ.OID(), -1, f.length, c.number, f.dims, -1, typeModifier(c.typ), f.byValue, f.align, f.storage,
+		e.add(relation, c.name, c.typ.OID(), defaultTarget, f.length, c.number, f.dims, -1, typeModifier(c.typ), f.byValue, f.align, f.storage,
 			c.notNull, c.hasDefault, c.identity, c.generated, c.dropped, c.parents == 0, r.collation(c.collation, c.typ), r.acl(c.acl), c.parents)
 	}
 	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
@@ -410,7 +417,7 @@ func (r *Reader) constraintRows(e *emitter) error {
 		ns := r.namespaceOID(t.Namespace)
 		if len(t.PrimaryKey()) > 0 {
 			e.add(derived(tableOID(t), partConstraint, 0), t.KeyName, ns, "p", true, tableOID(t), derived(tableOID(t), partKeyIndex, 0),
-				" ", " ", " ", true, true, ids(t, t.PrimaryKey()), nil, false, false, 0, nil, nil, nil, nil, nil, 0)
+				" ", " ", " ", true, true, ids(t, t.PrimaryKey()), nil, false, false, 0, nil, nil, nil, nil, nil, 0, true)
 		}
 		for i, c := range t.Checks {
 			var columns []int
@@ -418,7 +425,7 @@ func (r *Reader) constraintRows(e *emitter) error {
 				columns = append(columns, int(id))
 			}
 			e.add(derived(tableOID(t), partConstraint, i+1), c.Name, ns, "c", !c.NotValid, tableOID(t), 0, " ", " ", " ", partition.CheckNamed(r.view.Parent(t), c.Name) == nil, false, columns, c.Text,
-				false, false, 0, nil, nil, nil, nil, nil, 0)
+				false, false, 0, nil, nil, nil, nil, nil, 0, true)
 		}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
@@ -427,18 +434,38 @@ func (r *Reader) constraintRows(e *emitter) error {
 			}
 			keys := stored.KeyColumns(t, x)
 			e.add(derived(uint32(x.ID), partUnique, 0), x.Name, ns, "u", true, tableOID(t), uint32(x.ID), " ", " ", " ", true, true, ids(t, keys), nil,
-				false, false, 0, nil, nil, nil, nil, nil, 0)
+				false, false, 0, nil, nil, nil, nil, nil, 0, true)
 		}
 		for i := range t.ForeignKeys {
 			r.foreignKeyRow(e, t, &t.ForeignKeys[i])
+		}
+		for _, c := range t.Columns {
+			if kind := r.notNullKind(t, &c); kind != "" {
+				e.add(derived(tableOID(t), partLabel, int(c.ID)), ddl.NotNullName(t, &c), ns, kind, true, tableOID(t), 0, " ", " ", " ", true, false, []int{int(c.ID)}, nil,
+					false, false, 0, nil, nil, nil, nil, nil, 0, true)
+			}
 		}
 	}
 	r.addTriggerConstraints(e)
 	r.eachDomainCheck(func(o *schema.Object, oid uint32, k *schema.Check) {
 		e.add(oid, k.Name, r.namespaceOID(o.Namespace), "c", !k.NotValid, 0, 0, " ", " ", " ", true, false, nil, k.Text,
-			false, false, 0, nil, nil, nil, nil, nil, uint32(o.ID))
+			false, false, 0, nil, nil, nil, nil, nil, uint32(o.ID), true)
 	})
 	return nil
+}
+
+// notNullKind returns the contype of a column's NOT NULL, or "" if pg_constraint has no row for it. Tools that are
+// told a version before 18 expect none. But pg_dump would then lose a name that was given, so it sees that constraint
+// as a check, whose definition it copies.
+func (r *Reader) notNullKind(t *schema.Table, c *schema.Column) string {
+	switch {
+	case !c.NotNull || t.Materialized != nil:
+	case r.version >= 18:
+		return "n"
+	case r.dump == DumpReads && c.NotNullName != "":
+		return "c"
+	}
+	return ""
 }
 
 func foreignKeyOID(t *schema.Table, k *schema.ForeignKey) uint32 {
@@ -461,7 +488,7 @@ func (r *Reader) foreignKeyRow(e *emitter, t *schema.Table, k *schema.ForeignKey
 	}
 	e.add(foreignKeyOID(t, k), k.Name, r.namespaceOID(t.Namespace), "f", !k.NotValid, tableOID(t), referencedIndex(to, k.Referenced),
 		action(k.OnUpdate), action(k.OnDelete), match, true, true, numbersOf(k.Columns), nil,
-		k.Deferrable, k.Deferred, tableOID(to), numbersOf(k.Referenced), same, same, same, sets, 0)
+		k.Deferrable, k.Deferred, tableOID(to), numbersOf(k.Referenced), same, same, same, sets, 0, true)
 }
 
 func numbersOf(ids []schema.ColumnID) []int {

@@ -26,7 +26,7 @@ func (r *Reader) acl(list []schema.Grant) any {
 		return nil
 	}
 	items := make([]string, 0, len(list))
-	for _, g := range list {
+	for _, g := range r.dumpedGrants(list) {
 		if g.Privileges == 0 {
 			continue // everything has been revoked
 		}
@@ -46,6 +46,27 @@ func (r *Reader) acl(list []schema.Grant) any {
 		items = append(items, b.String()+"/"+quote(r.roleByID(g.Grantor)))
 	}
 	return items
+}
+
+// dumpedGrants splits each entry that has all privileges on a table but MAINTAIN, if the reader is pg_dump.
+// Before version 17, it would write such an entry as GRANT ALL, which includes MAINTAIN.
+func (r *Reader) dumpedGrants(list []schema.Grant) (dumped []schema.Grant) {
+	if r.dump != DumpReads || r.version >= 17 {
+		return list
+	}
+	for _, g := range list {
+		switch {
+		case g.Privileges != schema.TablePrivileges&^schema.Maintain:
+		case g.Grantee == g.Grantor: // the owner has it anyway
+			g.Privileges |= schema.Maintain
+		default:
+			part := g
+			part.Privileges, g.Privileges = schema.CreateTrigger, g.Privileges&^schema.CreateTrigger
+			dumped = append(dumped, part)
+		}
+		dumped = append(dumped, g)
+	}
+	return dumped
 }
 
 // roleByID returns the name of a role without asking pg_authid.
@@ -122,14 +143,35 @@ func predefined(role *schema.Object) bool { return strings.HasPrefix(role.Name, 
 
 func (r *Reader) memberRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.RoleObject) {
-		for _, m := range o.Role.Members {
+		for i, m := range o.Role.Members {
 			if predefined(o) && predefined(r.view.ObjectByID(m.Role)) {
 				continue
 			}
-			e.add(uint32(m.Role), uint32(o.ID), owner(m.Grantor), m.Admin)
+			e.add(derived(uint32(o.ID), partLabel, i), uint32(m.Role), uint32(o.ID), r.shownGrantor(m), m.Admin, o.Role.Inherits(m), !m.DeniesSet)
 		}
 	}
 	return nil
+}
+
+// shownGrantor returns the grantor of a membership if that role has the ADMIN option itself, and otherwise the first
+// superuser. PostgreSQL records it so since version 16, and pg_dumpall relies on it to order the grants.
+func (r *Reader) shownGrantor(m schema.Member) uint32 {
+	var seen []schema.ObjectID
+	for id := m.Grantor; r.version >= 16; {
+		var own []schema.Member
+		if o := r.view.ObjectByID(id); o != nil && o.Role != nil && !o.Role.Superuser {
+			own = o.Role.Members
+		}
+		i := slices.IndexFunc(own, func(x schema.Member) bool { return x.Role == m.Role && x.Admin })
+		if i < 0 && seen == nil || slices.Contains(seen, id) { // grants that form a cycle have no order either
+			return oidBootstrapRole
+		}
+		if i < 0 {
+			break
+		}
+		seen, id = append(seen, id), own[i].Grantor
+	}
+	return owner(m.Grantor)
 }
 
 // shownSettings returns the settings of a role or a function in a form that a dump can set again.

@@ -21,7 +21,7 @@ type privileged struct {
 
 // privilegedKinds is by the word in the function's name.
 func privilegedKinds() map[string]privileged {
-	const table = "SELECT,INSERT,UPDATE,DELETE,TRUNCATE,REFERENCES,TRIGGER,RULE"
+	const table = "SELECT,INSERT,UPDATE,DELETE,TRUNCATE,REFERENCES,TRIGGER,MAINTAIN,RULE"
 	return map[string]privileged{
 		"table":                {classRelation, "relation", sqlerr.UndefinedTable, table},
 		"any_column":           {classRelation, "relation", sqlerr.UndefinedTable, "SELECT,INSERT,UPDATE,REFERENCES"},
@@ -200,8 +200,10 @@ func (c *call) hasRole() (vector.Datum, error) {
 			has = privilege.Admin(c.view, m, of)
 		case w.name == "USAGE":
 			has = privilege.Inherits(c.view, m, of)
+		case w.name == "SET":
+			has = privilege.CanBecome(c.view, m, of)
 		default:
-			has = privilege.Member(c.view, m, of)
+			has = privilege.Superuser(c.view, m) || privilege.Belongs(c.view, m, of)
 		}
 		if has {
 			return vector.BoolDatum(true), nil
@@ -356,7 +358,7 @@ func splitACL(item string) (grantee, privileges string) {
 func privilegeLetter(name string) byte {
 	return map[string]byte{
 		"INSERT": 'a', "SELECT": 'r', "UPDATE": 'w', "DELETE": 'd', "TRUNCATE": 'D', "REFERENCES": 'x', "TRIGGER": 't', "EXECUTE": 'X',
-		"USAGE": 'U', "CREATE": 'C', "TEMPORARY": 'T', "TEMP": 'T', "CONNECT": 'c', "SET": 's', "ALTER SYSTEM": 'A', "RULE": 'R',
+		"USAGE": 'U', "CREATE": 'C', "TEMPORARY": 'T', "TEMP": 'T', "CONNECT": 'c', "SET": 's', "ALTER SYSTEM": 'A', "RULE": 'R', "MAINTAIN": 'm',
 	}[name]
 }
 
@@ -369,7 +371,7 @@ func publicByDefault(word string) string {
 func (c *call) defaultPrivileges() (vector.Datum, error) {
 	kind := c.text(0)
 	kinds := map[string]struct{ owner, public string }{
-		"c": {}, "r": {owner: "arwdDxt"}, "s": {owner: "rwU"}, "d": {owner: "CTc", public: "Tc"}, "f": {owner: "X", public: "X"},
+		"c": {}, "r": {owner: "arwdDxtm"}, "s": {owner: "rwU"}, "d": {owner: "CTc", public: "Tc"}, "f": {owner: "X", public: "X"},
 		"l": {owner: "U", public: "U"}, "L": {owner: "rw"}, "n": {owner: "UC"}, "p": {owner: "sA"}, "t": {owner: "C"},
 		"F": {owner: "U"}, "S": {owner: "U"}, "T": {owner: "U", public: "U"},
 	}

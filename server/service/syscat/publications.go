@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -22,7 +23,7 @@ func publicationSources() map[string]source {
 	return map[string]source{
 		"pg_publication": each(func(_ *Reader, e *emitter, o *schema.Object) {
 			has := func(op schema.Operations) bool { return o.Publication.Operations&op != 0 }
-			e.add(uint32(o.ID), o.Name, owner(o.Owner), o.Publication.AllTables, has(schema.OpInsert), has(schema.OpUpdate), has(schema.OpDelete), has(schema.OpTruncate), o.Publication.IsViaRoot)
+			e.add(uint32(o.ID), o.Name, owner(o.Owner), o.Publication.AllTables, has(schema.OpInsert), has(schema.OpUpdate), has(schema.OpDelete), has(schema.OpTruncate), o.Publication.IsViaRoot, "n")
 		}),
 		"pg_publication_rel": each(func(r *Reader, e *emitter, o *schema.Object) {
 			for _, t := range r.view.Tables() {
@@ -58,18 +59,30 @@ func (r *Reader) publishedTables(o *schema.Object) []*schema.Table {
 	})
 }
 
-// tablesOfPublication is pg_get_publication_tables.
-func (r *Reader) tablesOfPublication(_ *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
-	o := r.view.Object(schema.PublicationObject, "", args[0].S)
-	if o == nil {
-		return sqlerr.New(sqlerr.UndefinedObject, "publication \"%s\" does not exist", args[0].S)
-	}
-	for _, t := range r.publishedTables(o) {
-		if err := add([]vector.Datum{number(t.ID), vector.NullDatum, vector.NullDatum}); err != nil {
-			return err
+// tablesOfPublications is pg_get_publication_tables. With VARIADIC, its one argument is an array of names.
+func (r *Reader) tablesOfPublications(isSpread bool) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+	return func(_ *op.Context, names []vector.Datum, add func([]vector.Datum) error) error {
+		if isSpread {
+			array := names[0]
+			names = nil
+			collect := func(element []vector.Datum) error { names = append(names, element[0]); return nil }
+			if err := expandArray(types.Of(types.Text).Array(), array, collect); err != nil {
+				return err
+			}
 		}
+		for _, name := range names {
+			o := r.view.Object(schema.PublicationObject, "", name.S)
+			if o == nil {
+				return sqlerr.New(sqlerr.UndefinedObject, "publication \"%s\" does not exist", name.S)
+			}
+			for _, t := range r.publishedTables(o) {
+				if err := add([]vector.Datum{number(o.ID), number(t.ID), vector.NullDatum, vector.NullDatum}); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
 	}
-	return nil
 }
 
 // identityIndex returns the OID of the index of REPLICA IDENTITY USING INDEX, or 0.

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/service/statistics"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -38,6 +39,8 @@ type snapshot struct {
 	pending *statistics.Pending
 	// dump says whether the rows are for pg_dump.
 	dump DumpPhase
+	// version is the major version of PostgreSQL that the reader expects.
+	version int
 
 	mu   sync.Mutex
 	rows map[*relation]*rowset
@@ -47,12 +50,12 @@ type snapshot struct {
 func (t *Tables) Reader(view *catalog.View, session Session) *Reader {
 	s := t.last.Load()
 	var pending *statistics.Pending
-	dump := NoDump
+	dump, version := NoDump, settings.NewestVersion
 	if session != nil {
-		pending, dump = session.PendingSamples(), session.DumpPhase()
+		pending, dump, version = session.PendingSamples(), session.DumpPhase(), session.ServerVersion()
 	}
-	if sampled := t.samples.Version(); s == nil || s.view != view || s.sampled != sampled || s.pending != pending || s.dump != dump {
-		s = &snapshot{view: view, sampled: sampled, pending: pending, dump: dump, rows: map[*relation]*rowset{}}
+	if sampled := t.samples.Version(); s == nil || s.view != view || s.sampled != sampled || s.pending != pending || s.dump != dump || s.version != version {
+		s = &snapshot{view: view, sampled: sampled, pending: pending, dump: dump, version: version, rows: map[*relation]*rowset{}}
 		t.last.Store(s)
 	}
 	return &Reader{Tables: t, snapshot: s, session: session}

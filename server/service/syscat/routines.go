@@ -17,8 +17,9 @@ import (
 // The rows of pg_language that user-defined functions have. PL/pgSQL has the OID of a built-in
 // object, so that pg_dump does not try to create it.
 const (
-	oidLanguageSQL     = 14
-	oidLanguagePLpgSQL = 9020
+	oidLanguageInternal = 12
+	oidLanguageSQL      = 14
+	oidLanguagePLpgSQL  = 9020
 )
 
 const procedureColumns = "oid proname pronamespace proowner prolang procost prorows provariadic prokind prosecdef proleakproof proisstrict " +
@@ -30,7 +31,7 @@ func (r *Reader) languageRows(e *emitter) error {
 	return nil
 }
 
-// procedureRows has the user-defined functions and procedures.
+// procedureRows has the user-defined functions, procedures and aggregates.
 func (r *Reader) procedureRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.FunctionObject) {
 		f := o.Function
@@ -56,6 +57,9 @@ func (r *Reader) procedureRows(e *emitter) error {
 		if f.Procedure {
 			kind = "p"
 		}
+		if f.Aggregate != nil {
+			language, kind, source = oidLanguageInternal, "a", "aggregate_dummy"
+		}
 		if f.Standard {
 			source, standardBody = "", f.Body
 		}
@@ -65,6 +69,24 @@ func (r *Reader) procedureRows(e *emitter) error {
 			f.ReturnsSet, string(f.Volatility), string(f.Parallel), len(inputs), len(defaultTexts), f.Result.OID(), inputs,
 			valueIf(hasModes, all), valueIf(hasModes, modes), valueIf(strings.Join(names, "") != "", names),
 			textOrNil(strings.Join(defaultTexts, ", ")), source, textOrNil(standardBody), valueIf(len(f.Settings) > 0, shownSettings(f.Settings)), r.acl(o.ACL))
+	}
+	return nil
+}
+
+const aggregateColumns = "aggfnoid aggkind aggtransfn aggfinalfn aggfinalextra aggfinalmodify aggmfinalmodify aggtranstype agginitval"
+
+func (r *Reader) aggregateRows(e *emitter) error {
+	// A dump shows only the name of a function, so any overload of a built-in one serves.
+	oidOf := func(f schema.SupportFunction) uint32 {
+		if rows := r.findText("pg_proc", "proname", f.Builtin); f.Builtin != "" && len(rows) > 0 {
+			return rows[0].oid("oid")
+		}
+		return uint32(f.ID)
+	}
+	for _, o := range r.view.Objects(schema.FunctionObject) {
+		if a := o.Function.Aggregate; a != nil {
+			e.add(uint32(o.ID), "n", oidOf(a.Transition), oidOf(a.Final), a.FinalExtra, "r", "r", a.State.OID(), valueIf(a.HasInitial, a.Initial))
+		}
 	}
 	return nil
 }

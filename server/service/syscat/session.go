@@ -38,6 +38,8 @@ type Session interface {
 	ReleaseSnapshot()
 	// HasFrozenRows reports whether a continuous aggregate has buckets whose source has been dropped.
 	HasFrozenRows(ctx context.Context) (bool, error)
+	// ServerVersion returns the major version of PostgreSQL that the client has been told.
+	ServerVersion() int
 	// DumpPhase says what the client is doing, if it is pg_dump.
 	DumpPhase() DumpPhase
 	// PendingSamples returns the results of ANALYZE that only the current transaction sees, or nil.

@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"fmt"
 	"hash/fnv"
 	"slices"
 	"strconv"
@@ -8,7 +9,9 @@ import (
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -26,7 +29,7 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 	case "pg_show_all_settings":
 		return r.viewSet("pg_settings")
 	case "pg_get_publication_tables":
-		return r.tablesOfPublication
+		return r.tablesOfPublications(sig.Spread)
 	case "pg_control_system":
 		return r.controlSystem
 	case "pg_control_checkpoint":
@@ -36,7 +39,9 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 			start := value.LSNDatum(uint64(0))
 			return add([]vector.Datum{start, vector.IntDatum(0), start, start, vector.BoolDatum(false)})
 		}
-	case "pg_ls_waldir", "pg_ls_archive_statusdir": // Fasti has no files of PostgreSQL's WAL
+	case "pg_ls_waldir":
+		return r.logsOfGroups
+	case "pg_ls_archive_statusdir", "pg_stat_get_progress_info":
 		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error { return nil }
 	case "pg_input_error_info":
 		return r.inputErrorInfo
@@ -56,6 +61,8 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 			}
 			return add([]vector.Datum{vector.IntDatum(last), vector.IntDatum(0), vector.BoolDatum(called)})
 		}
+	case "pg_get_sequence_data":
+		return r.sequenceData
 	case "pg_sequence_parameters":
 		return func(_ *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
 			rows := r.find("pg_sequence", "seqrelid", uint32(args[0].I))
@@ -103,6 +110,29 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		return r.partitionTree
 	}
 	return nil
+}
+
+// logsOfGroups is pg_ls_waldir. Monitoring tools add its sizes up, so it lists what stands for the WAL here: the log of each Raft group.
+func (r *Reader) logsOfGroups(q *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
+	for _, info := range r.monitor.Groups(q.Go) {
+		if err := add([]vector.Datum{text(fmt.Sprintf("%024X", uint64(info.ID))), number(info.LogBytes), vector.NullDatum}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sequenceData is pg_get_sequence_data. As in PostgreSQL, its row is NULL for anything that the role cannot read as a sequence.
+func (r *Reader) sequenceData(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+	o := r.view.ObjectByID(schema.ObjectID(args[0].I))
+	if o == nil || o.Sequence == nil || !r.with(q).allowed(&privilege.Access{Relation: o.ID, Need: schema.Select}) {
+		return add([]vector.Datum{vector.NullDatum, vector.NullDatum})
+	}
+	last, called, err := q.Session.Sequences.State(q.Go, uint32(o.ID))
+	if err != nil {
+		return err
+	}
+	return add([]vector.Datum{vector.IntDatum(last), vector.BoolDatum(called)})
 }
 
 // viewSet gives the rows of the view that shows a function's result.

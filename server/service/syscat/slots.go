@@ -20,7 +20,8 @@ func slotSources() map[string]source {
 				status = "extended"
 			}
 			e.add(s.Name, "pgoutput", "logical", uint32(s.Database), r.databaseOfSlot(s), s.IsTemporary, s.IsActive(), orNull(!s.IsActive(), number(s.Holder.PID)),
-				nil, nil, orNull(isLost, value.LSNDatum(s.RestartPosition())), position, status, orNull(isLost, number(usage.Limit-usage.Bytes)), false)
+				nil, nil, orNull(isLost, value.LSNDatum(s.RestartPosition())), position, status, orNull(isLost, number(usage.Limit-usage.Bytes)), false,
+				nil, nil, false, valueIf(isLost, "wal_removed"), false, false)
 		}),
 		"pg_stat_replication": eachSlot("pid usesysid usename application_name backend_start client_addr state sent_lsn write_lsn flush_lsn replay_lsn sync_priority sync_state", (*Reader).addSender),
 	}

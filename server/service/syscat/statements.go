@@ -14,7 +14,7 @@ import (
 // StatementsExtension is the name of the extension pg_stat_statements, which is always installed.
 const StatementsExtension = "pg_stat_statements"
 
-// statementColumns are those of PostgreSQL 15, and rows_examined. The ones between rows and that describe
+// statementColumns are those of PostgreSQL 15 to 18, and rows_examined. The ones between rows and stats_since describe
 // shared buffers, the WAL and JIT compilation. They are 0, like the planning times, so that existing queries work.
 const statementColumns = "userid oid, dbid oid, toplevel bool, queryid int8, query text, " +
 	"plans int8, total_plan_time float8, min_plan_time float8, max_plan_time float8, mean_plan_time float8, stddev_plan_time float8, " +
@@ -24,7 +24,10 @@ const statementColumns = "userid oid, dbid oid, toplevel bool, queryid int8, que
 	"blk_read_time float8, blk_write_time float8, temp_blk_read_time float8, temp_blk_write_time float8, " +
 	"wal_records int8, wal_fpi int8, wal_bytes numeric, jit_functions int8, jit_generation_time float8, " +
 	"jit_inlining_count int8, jit_inlining_time float8, jit_optimization_count int8, jit_optimization_time float8, " +
-	"jit_emission_count int8, jit_emission_time float8, rows_examined int8"
+	"jit_emission_count int8, jit_emission_time float8, jit_deform_count int8, jit_deform_time float8, " +
+	"shared_blk_read_time float8, shared_blk_write_time float8, local_blk_read_time float8, local_blk_write_time float8, " +
+	"wal_buffers_full int8, parallel_workers_to_launch int8, parallel_workers_launched int8, " +
+	"stats_since timestamptz, minmax_stats_since timestamptz, rows_examined int8"
 
 func (t *Tables) addStatementViews() {
 	t.addOwn(define(pgCatalog, "pg_stat_statements", statementColumns), source{rows: (*Reader).statementStatisticRows, live: true})
@@ -54,8 +57,8 @@ func (r *Reader) statementStatisticRows(e *emitter) error {
 			s.Calls, milliseconds(float64(s.Total)), milliseconds(float64(s.Min)), milliseconds(float64(s.Max)),
 			milliseconds(s.Mean()), milliseconds(s.StandardDeviation()), s.Rows,
 		}
-		zeros := slices.Repeat([]any{0}, len(e.ordinals)-len(row)-1)
-		e.add(slices.Concat(row, zeros, []any{s.Examined})...)
+		last := []any{timestamp(all.ResetAt), timestamp(all.ResetAt), s.Examined}
+		e.add(slices.Concat(row, slices.Repeat([]any{0}, len(e.ordinals)-len(row)-len(last)), last)...)
 	}
 	return nil
 }

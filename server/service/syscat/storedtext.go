@@ -245,7 +245,42 @@ func withNames(query string, cols []schema.Column, pretty bool) string {
 			t.Alias = cols[i].Name
 		}
 	}
+	if tree == first {
+		unqualify(s)
+	}
 	return format.View(tree, pretty)
+}
+
+// unqualify removes the relation's name from the columns of a query that reads only one, as PostgreSQL does.
+// Subqueries keep theirs.
+func unqualify(s *ast.Select) {
+	if len(s.From) != 1 {
+		return
+	}
+	if _, isJoin := s.From[0].(*ast.JoinExpr); isJoin {
+		return
+	}
+	// In these places, a bare name would mean the output column that has it.
+	isShadowed := map[ast.Expr]bool{}
+	keys := slices.Concat(s.GroupBy, s.DistinctOn)
+	for _, key := range s.Tail.OrderBy {
+		keys = append(keys, key.Expr)
+	}
+	for _, key := range keys {
+		ref, ok := key.(*ast.ColumnRef)
+		isShadowed[key] = ok && slices.ContainsFunc(s.Targets, func(t ast.Target) bool { return t.Alias == ref.Parts[len(ref.Parts)-1] })
+	}
+	ast.Walk(s, func(n any) bool {
+		switch n := n.(type) {
+		case *ast.ColumnRef:
+			if len(n.Parts) == 2 && !isShadowed[n] {
+				n.Parts = n.Parts[1:]
+			}
+		case ast.Query:
+			return n == s
+		}
+		return true
+	})
 }
 
 // numberRenamedOutputs makes the clauses of a query refer by number to the output columns that cols
@@ -319,7 +354,7 @@ func namedValues(values ast.Query, cols []schema.Column) ast.Query {
 	s, same := &ast.Select{From: []ast.TableExpr{&ast.SubqueryRef{Query: values, Alias: ast.TableAlias{Name: alias}}}}, true
 	for i, c := range cols {
 		name := "column" + strconv.Itoa(i+1)
-		s.Targets = append(s.Targets, ast.Target{Expr: &ast.ColumnRef{Parts: []string{alias, name}}, Alias: c.Name})
+		s.Targets = append(s.Targets, ast.Target{Expr: &ast.ColumnRef{Parts: []string{name}}, Alias: c.Name})
 		same = same && c.Name == name
 	}
 	if same {

@@ -67,7 +67,7 @@ func (r *Reader) addTriggerConstraints(e *emitter) {
 	r.eachTrigger(func(t *schema.Table, g *schema.Trigger) {
 		if g.Constraint {
 			e.add(triggerConstraintOID(t, g), g.Name, r.namespaceOID(t.Namespace), "t", true, tableOID(t), 0, " ", " ", " ", true, true, nil, nil,
-				g.Deferrable, g.Deferred, 0, nil, nil, nil, nil, nil, 0)
+				g.Deferrable, g.Deferred, 0, nil, nil, nil, nil, nil, 0, true)
 		}
 	})
 }

@@ -102,6 +102,10 @@ func (f *Enforcer) checkReferrers(ctx context.Context, set *keySet) error {
 		if k == nil { // dropped meanwhile
 			return nil
 		}
+		if set.gone == schema.Restrict {
+			e := sqlerr.New(sqlerr.RestrictViolation, "update or delete on table \"%s\" violates RESTRICT setting of foreign key constraint \"%s\" on table \"%s\"", to.Name, k.Name, from.Name)
+			return f.violation(e, from, k, to, k.Referenced, rowOf(set.keys.Keys(), row), "is referenced from table \""+from.Name+"\"")
+		}
 		e := sqlerr.New(sqlerr.ForeignKeyViolation, "update or delete on table \"%s\" violates foreign key constraint \"%s\" on table \"%s\"", to.Name, k.Name, from.Name)
 		return f.violation(e, from, k, to, k.Referenced, rowOf(set.keys.Keys(), row), "is still referenced from table \""+from.Name+"\"")
 	})

@@ -31,7 +31,7 @@ func analyzeTables(ctx context.Context, r Session, tables []*schema.Table, all b
 	}
 	var samples statistics.Pending
 	for _, t := range tables {
-		if t == nil || !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner) ||
+		if t == nil || !privilege.Maintains(a.View, a.Current.ID, t) ||
 			schema.TemporaryNamespace(t.Namespace) && t.Namespace != r.Temporary.Namespace() {
 			continue
 		}

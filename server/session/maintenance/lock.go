@@ -65,13 +65,12 @@ func lockable(r Session, name ast.Name, m tablelock.Mode) (storages []schema.Tab
 	if err != nil {
 		return nil, err
 	}
-	need := schema.Update | schema.Delete | schema.Truncate
-	switch m {
-	case tablelock.AccessShare:
-		need = schema.Select
-	case tablelock.RowExclusive:
+	need := schema.Maintain | schema.Update | schema.Delete | schema.Truncate
+	if m <= tablelock.RowExclusive {
 		need |= schema.Insert
-	default:
+	}
+	if m == tablelock.AccessShare {
+		need |= schema.Select
 	}
 	var wrong error
 	var seen []schema.ObjectID

@@ -40,8 +40,8 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 		if err != nil {
 			return "", err
 		}
-		if t != nil && !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner) {
-			w := sqlerr.New(sqlerr.Warning, "skipping \"%s\" --- only table or database owner can %s it", t.Name, strings.ToLower(tag))
+		if t != nil && !privilege.Maintains(a.View, a.Current.ID, t) {
+			w := sqlerr.New(sqlerr.Warning, "permission denied to %s \"%s\", skipping it", strings.ToLower(tag), t.Name)
 			w.Severity = "WARNING"
 			r.Notice(w)
 			continue
@@ -58,7 +58,7 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 		expire = a.View.Tables()
 	}
 	expire = slices.DeleteFunc(slices.Clone(expire), func(t *schema.Table) bool {
-		return t == nil || !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner)
+		return t == nil || !privilege.Maintains(a.View, a.Current.ID, t)
 	})
 	for _, t := range expire {
 		if _, err := r.Engine.DB.Shards.DropUnwrittenShards(ctx, t); err != nil && !errors.Is(err, txn.ErrBusy) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/eval/compute"
@@ -85,7 +86,7 @@ func (r *Runner) ParseOptions() parse.Options {
 }
 
 func (r *Runner) version() string {
-	return "PostgreSQL 15.0 (Fasti " + r.Engine.Version + ")"
+	return "PostgreSQL " + strconv.Itoa(r.Vars.Values().ServerVersion) + ".0 (Fasti " + r.Engine.Version + ")"
 }
 
 // system returns the system tables as the next statement reads them.

@@ -362,7 +362,7 @@ func IsPlanned(stmt ast.Stmt) bool {
 		*ast.CreateDatabase, *ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned, *ast.RowPolicy,
 		*ast.CreateTrigger, *ast.AlterTrigger, *ast.Publication,
 		*ast.CreateMaterializedView, *ast.Refresh, *ast.Call,
-		*ast.CreateFunction, *ast.DropFunction, *ast.AlterFunction, *ast.CommentFunction,
+		*ast.CreateFunction, *ast.CreateAggregate, *ast.DropFunction, *ast.AlterFunction, *ast.CommentFunction,
 		*ast.CreateSchema, *ast.CreateView, *ast.CreateSequence, *ast.CreateType, *ast.Alter, *ast.Drop, *ast.Comment:
 		return true
 	}

@@ -122,7 +122,7 @@ func (who *Identity) assume(scope settings.Scope, name, role string) error {
 	}
 	if name == "role" {
 		session := who.known(view, r.Vars.Values().SessionUser)
-		if o != nil && (session == nil || !privilege.Member(view, session.ID, o.ID)) {
+		if o != nil && (session == nil || !privilege.CanBecome(view, session.ID, o.ID)) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set role \"%s\"", role)
 		}
 		if o != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/protocol/audit"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/service/syscat"
@@ -47,6 +48,7 @@ func (who *Identity) applyStartupSettings(database, role *schema.Object, paramet
 			return err
 		}
 	}
+	who.runner.Vars.SettleVersion(func() bool { return privilege.HasMembershipOptions(who.runner.Engine.Catalog.View()) })
 	return nil
 }
 
@@ -114,7 +116,7 @@ func (who *Identity) checkMaySet(name string) error {
 }
 
 func errMayNotSet(name string) error {
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", strings.ToLower(name))
 }
 
 // checkMayChange is checkMaySet for the session's own parameters.

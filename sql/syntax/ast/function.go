@@ -16,6 +16,25 @@ type CreateFunction struct {
 	Source string
 }
 
+// CreateAggregate is CREATE AGGREGATE.
+type CreateAggregate struct {
+	Pos     int
+	Replace bool
+	Name    Name
+	Params  []FunctionParam
+	Options []AggregateOption
+	Source  string
+}
+
+// AggregateOption is one attribute of an aggregate. A value that names a type or a function is in Type, and a
+// string, a number or an operator in Text. An attribute without a value has neither.
+type AggregateOption struct {
+	Pos  int
+	Name string
+	Type *FunctionType
+	Text *string
+}
+
 // FunctionParam is a parameter in a definition or in a reference to a function.
 type FunctionParam struct {
 	Name string
@@ -55,7 +74,7 @@ type FunctionRef struct {
 	Params    []FunctionParam
 }
 
-// DropFunction is DROP FUNCTION, PROCEDURE or ROUTINE, as Kind says.
+// DropFunction is DROP FUNCTION, PROCEDURE, ROUTINE or AGGREGATE, as Kind says.
 type DropFunction struct {
 	Pos       int
 	Kind      string
@@ -65,7 +84,7 @@ type DropFunction struct {
 	Source    string
 }
 
-// AlterFunction is ALTER FUNCTION, PROCEDURE or ROUTINE, as Kind says.
+// AlterFunction is ALTER FUNCTION, PROCEDURE, ROUTINE or AGGREGATE, as Kind says.
 type AlterFunction struct {
 	Pos      int
 	Kind     string
@@ -76,7 +95,7 @@ type AlterFunction struct {
 	Source     string
 }
 
-// CommentFunction is COMMENT ON FUNCTION, PROCEDURE or ROUTINE, as Kind says.
+// CommentFunction is COMMENT ON FUNCTION, PROCEDURE, ROUTINE or AGGREGATE, as Kind says.
 type CommentFunction struct {
 	Pos      int
 	Kind     string
@@ -86,6 +105,7 @@ type CommentFunction struct {
 }
 
 func (*CreateFunction) stmt()  {}
+func (*CreateAggregate) stmt() {}
 func (*DropFunction) stmt()    {}
 func (*AlterFunction) stmt()   {}
 func (*CommentFunction) stmt() {}

@@ -99,6 +99,7 @@ type Alter struct {
 //	"DROP COLUMN"      Name, IfExists, Cascade
 //	"ALTER TYPE"       Name, Type, Collation, Expr of USING
 //	"SET DEFAULT"      Name, Expr, Text
+//	"SET EXPRESSION"   Name, Expr
 //	"DROP DEFAULT", "SET NOT NULL", "DROP NOT NULL", "DROP EXPRESSION", "DROP IDENTITY"  Name, IfExists
 //	"ADD IDENTITY"     Name, Always, Sequence
 //	"SET IDENTITY"     Name, Sequence, Generated when it says which, and Always
@@ -192,14 +193,16 @@ type Grant struct {
 	Functions []FunctionRef
 	// Grantees are roles: "public" is everybody.
 	Grantees []string
-	Option   bool // WITH GRANT OPTION, WITH ADMIN OPTION; of REVOKE: … OPTION FOR
-	// DropsAdmin is WITH ADMIN FALSE. Inherit is nil without WITH INHERIT.
-	DropsAdmin bool
-	Inherit    *bool
+	Option   bool // WITH GRANT OPTION; of REVOKE: … OPTION FOR
+	// Membership has the options of a role's GRANT, or the one that REVOKE … OPTION FOR turns off.
+	Membership MembershipOptions
 	GrantedBy  string // "" when not said
 	Cascade    bool
 	Source     string
 }
+
+// MembershipOptions are the options of a membership in a role. Each is nil if it is not named.
+type MembershipOptions struct{ Admin, Inherit, Set *bool }
 
 // PrivilegeItem is one privilege with the columns it is for.
 type PrivilegeItem struct {

@@ -140,8 +140,10 @@ type Explain struct {
 	// Timing and Summary are nil when not said.
 	Timing, Summary *bool
 	Settings, WAL   bool
-	Options         []Option
-	Stmt            Stmt
+	// GenericPlan allows parameters that have no values.
+	GenericPlan bool
+	Options     []Option
+	Stmt        Stmt
 }
 
 // Option is one of a list of name [value] options; Value is nil when absent, a

@@ -18,7 +18,7 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
-// connect opens a connection to the PostgreSQL 15 that FASTI_PG names and
+// connect opens a connection to the PostgreSQL 18 that FASTI_PG names and
 // skips the test when it names none.
 func connect(t *testing.T) *pgconn.PgConn {
 	dsn := os.Getenv("FASTI_PG")

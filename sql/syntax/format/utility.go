@@ -117,6 +117,8 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return append(dst, s.Source...)
 	case *ast.CreateFunction:
 		return append(dst, s.Source...)
+	case *ast.CreateAggregate:
+		return append(dst, s.Source...)
 	case *ast.AlterFunction:
 		return append(dst, s.Source...)
 	case *ast.DropFunction:

@@ -19,7 +19,7 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
-// oracle asks a PostgreSQL 15 what its grammar says of a text. In a transaction
+// oracle asks a PostgreSQL 18 what its grammar says of a text. In a transaction
 // that has failed PostgreSQL still parses, and refuses afterwards (25P02), so
 // nothing else than the grammar is asked.
 type oracle struct{ conn *pgconn.PgConn }
@@ -168,8 +168,6 @@ func TestOracleMutations(t *testing.T) {
 			count["accepted by both"]++
 		case pg == nil && us.Code == sqlerr.FeatureNotSupported:
 			count["refused"]++
-		case us == nil && strings.HasPrefix(pg.Message, "trailing junk after numeric literal"):
-			count["a number of PostgreSQL 16"]++
 		case named || namedBefore:
 			count["only named"]++
 		case pg == nil:
@@ -207,10 +205,18 @@ func TestOracleKeywords(t *testing.T) {
 	defer conn.Close(context.Background())
 	results, err := conn.Exec(context.Background(), "SELECT word, catcode, barelabel FROM pg_get_keywords() ORDER BY 1").ReadAll()
 	require.NoError(t, err)
+	// Version 15 lacks these. They are no keywords in Fasti, so that stored SQL can go on using them as names.
+	later := strings.Fields(`absent conditional empty enforced error format indent json json_array json_arrayagg json_exists json_object json_objectagg
+		json_query json_scalar json_serialize json_table json_value keep keys merge_action nested objects omit path period plan quotes
+		scalar source string system_user target unconditional virtual`)
 	classes := map[string]lex.Class{"U": lex.Unreserved, "C": lex.ColName, "T": lex.TypeFunc, "R": lex.Reserved}
-	require.Len(t, results[0].Rows, 460)
+	require.Len(t, results[0].Rows, 494)
 	for _, row := range results[0].Rows {
 		w := lex.Lookup(string(row[0]))
+		if slices.Contains(later, string(row[0])) {
+			require.Equal(t, lex.None, w, string(row[0]))
+			continue
+		}
 		require.NotEqual(t, lex.None, w, string(row[0]))
 		require.Equal(t, classes[string(row[1])], w.Class(), string(row[0]))
 		require.Equal(t, string(row[2]) == "t", w.BareLabel(), string(row[0]))

@@ -1,6 +1,8 @@
 package shape
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 	"github.com/dejaq/fasti/sql/syntax/lex"
@@ -26,7 +28,8 @@ func (p *parser) queryTail(info queryInfo) queryInfo {
 	}
 	if t.WithTies {
 		if !info.order {
-			p.Raise(sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause"))
+			ties := start + slices.IndexFunc(p.Toks[start:], func(t lex.Token) bool { return t.Word == lex.KwTies })
+			p.Raisef(sqlerr.SyntaxError, int(p.Toks[ties-1].Pos), "WITH TIES cannot be specified without ORDER BY clause")
 		}
 		for _, l := range t.Locks {
 			if l.Wait == "SKIP LOCKED" {
@@ -115,13 +118,13 @@ func (p *parser) limits(t *Tail, info queryInfo) queryInfo {
 		case (w == lex.KwLimit || w == lex.KwFetch) && !limit:
 			limit = true
 			if info.limit {
-				p.Raisef(sqlerr.SyntaxError, int(p.Ahead(1).Pos), "multiple LIMIT clauses not allowed")
+				p.Raisef(sqlerr.SyntaxError, p.Pos(), "multiple LIMIT clauses not allowed")
 			}
 			info.height = max(info.height, p.limit(t))
 		case w == lex.KwOffset && !offset:
 			offset = true
 			if info.offset {
-				p.Raisef(sqlerr.SyntaxError, int(p.Ahead(1).Pos), "multiple OFFSET clauses not allowed")
+				p.Raisef(sqlerr.SyntaxError, p.Pos(), "multiple OFFSET clauses not allowed")
 			}
 			p.Next()
 			var o operand

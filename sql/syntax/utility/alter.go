@@ -221,6 +221,13 @@ func (p *parser) alterColumn(a ast.AlterAction) (ast.AlterAction, bool) {
 			a.Kind, a.Expr = "SET DEFAULT", p.expr()
 			return a, true
 		}
+		if p.AcceptWord(lex.KwExpression) {
+			p.ExpectWord(lex.KwAs)
+			p.Expect(lex.LParen)
+			a.Kind, a.Expr = "SET EXPRESSION", p.expr()
+			p.Expect(lex.RParen)
+			return a, true
+		}
 		if p.AcceptWord(lex.KwNot) {
 			p.ExpectWord(lex.KwNull)
 			a.Kind = "SET NOT NULL"

@@ -106,7 +106,9 @@ func (p *parser) explainOption(s *ast.Explain) {
 		s.WAL = p.boolean(o)
 	case "buffers":
 		p.boolean(o) // there are none: rows come from the block cache of the store
-	case "generic_plan", "memory", "serialize":
+	case "generic_plan":
+		s.GenericPlan = p.boolean(o)
+	case "memory", "serialize":
 		if text := strings.ToLower(word(o.Value)); text != "off" && text != "false" && text != "none" {
 			p.later(sqlerr.NotSupported("EXPLAIN option %s", strings.ToUpper(o.Name)).At(o.Pos))
 		}

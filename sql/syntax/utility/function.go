@@ -7,10 +7,10 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/translate"
 )
 
-// functionKinds are the words by which statements refer to functions and procedures.
-var functionKinds = [...]string{"function", "procedure", "routine"}
+// functionKinds are the words by which statements refer to functions, procedures and aggregates.
+var functionKinds = [...]string{"function", "procedure", "routine", "aggregate"}
 
-// functionStatement reads CREATE, ALTER, DROP and COMMENT ON of a function or procedure. For any
+// functionStatement reads CREATE, ALTER, DROP and COMMENT ON of a function, procedure or aggregate. For any
 // other statement it returns nil and leaves the cursor where it was.
 func (p *parser) functionStatement() ast.Stmt {
 	start, pos := p.I, p.Pos()
@@ -19,6 +19,9 @@ func (p *parser) functionStatement() ast.Stmt {
 		replace := p.AcceptWord(lex.KwOr, lex.KwReplace)
 		if kind, ok := p.phrase(functionKinds[:2]); ok {
 			return p.createFunction(&ast.CreateFunction{Pos: pos, Replace: replace, Procedure: kind == "PROCEDURE"})
+		}
+		if p.AcceptWord(lex.KwAggregate) {
+			return p.createAggregate(&ast.CreateAggregate{Pos: pos, Replace: replace})
 		}
 	case p.AcceptWord(lex.KwDrop):
 		if kind, ok := p.phrase(functionKinds[:]); ok {
@@ -30,7 +33,7 @@ func (p *parser) functionStatement() ast.Stmt {
 		}
 	case p.AcceptWord(lex.KwComment, lex.KwOn):
 		if kind, ok := p.phrase(functionKinds[:]); ok {
-			s := &ast.CommentFunction{Pos: pos, Kind: kind, Function: p.functionRef()}
+			s := &ast.CommentFunction{Pos: pos, Kind: kind, Function: p.functionRef(kind)}
 			p.ExpectWord(lex.KwIs)
 			if !p.AcceptWord(lex.KwNull) {
 				s.Text = p.str()
@@ -108,9 +111,11 @@ func (p *parser) functionName() ast.Name {
 	return p.name()
 }
 
-func (p *parser) functionRef() ast.FunctionRef {
+func (p *parser) functionRef(kind string) ast.FunctionRef {
 	ref := ast.FunctionRef{Name: p.functionName()}
-	if ref.HasParams = p.Is(lex.LParen); ref.HasParams {
+	if kind == "AGGREGATE" {
+		ref.HasParams, ref.Params = true, p.aggregateParams()
+	} else if ref.HasParams = p.Is(lex.LParen); ref.HasParams {
 		ref.Params = p.functionParams(false)
 	}
 	return ref
@@ -122,15 +127,7 @@ func (p *parser) functionParams(withDefaults bool) (list []ast.FunctionParam) {
 		return nil
 	}
 	for {
-		// The mode may stand before or after the name.
-		param := ast.FunctionParam{Mode: p.paramMode()}
-		if p.paramNameAhead() {
-			param.Name = p.Next().Text
-			if param.Mode == "" {
-				param.Mode = p.paramMode()
-			}
-		}
-		param.Type = p.functionType()
+		param := p.functionParam()
 		if withDefaults && (p.AcceptWord(lex.KwDefault) || p.AcceptOp("=")) {
 			param.Default = p.expr()
 		}
@@ -140,6 +137,19 @@ func (p *parser) functionParams(withDefaults bool) (list []ast.FunctionParam) {
 			return list
 		}
 	}
+}
+
+func (p *parser) functionParam() ast.FunctionParam {
+	// The mode may stand before or after the name.
+	param := ast.FunctionParam{Mode: p.paramMode()}
+	if p.paramNameAhead() {
+		param.Name = p.Next().Text
+		if param.Mode == "" {
+			param.Mode = p.paramMode()
+		}
+	}
+	param.Type = p.functionType()
+	return param
 }
 
 func (p *parser) paramMode() string {
@@ -154,7 +164,7 @@ func (p *parser) paramNameAhead() bool {
 	if !p.Tok().IsTypeFunc() || !next.IsLabel() || p.IsWord(lex.KwDouble) && next.Word == lex.KwPrecision {
 		return false
 	}
-	return next.Word != lex.KwDefault && next.Word != lex.KwArray
+	return next.Word != lex.KwDefault && next.Word != lex.KwArray && next.Word != lex.KwOrder
 }
 
 func (p *parser) functionType() ast.FunctionType {
@@ -269,7 +279,7 @@ func (p *parser) fromCurrentAhead() bool {
 func (p *parser) dropFunction(pos int, kind string) ast.Stmt {
 	s := &ast.DropFunction{Pos: pos, Kind: kind, IfExists: p.ifExists()}
 	for more := true; more; more = p.Accept(lex.Comma) {
-		s.Functions = append(s.Functions, p.functionRef())
+		s.Functions = append(s.Functions, p.functionRef(kind))
 	}
 	s.Cascade = p.dropBehavior()
 	s.Source = p.source(pos)
@@ -277,7 +287,7 @@ func (p *parser) dropFunction(pos int, kind string) ast.Stmt {
 }
 
 func (p *parser) alterFunction(pos int, kind string) ast.Stmt {
-	s := &ast.AlterFunction{Pos: pos, Kind: kind, Function: p.functionRef()}
+	s := &ast.AlterFunction{Pos: pos, Kind: kind, Function: p.functionRef(kind)}
 	switch {
 	case p.AcceptWord(lex.KwRename):
 		p.ExpectWord(lex.KwTo)
@@ -287,6 +297,8 @@ func (p *parser) alterFunction(pos int, kind string) ast.Stmt {
 		s.Action, s.To = "OWNER", p.roleName()
 	case p.Ahead(2).IsColID() && p.AcceptWord(lex.KwSet, lex.KwSchema):
 		s.Action, s.To = "SET SCHEMA", p.ColID()
+	case kind == "AGGREGATE":
+		p.Fail()
 	case p.IsWord(lex.KwDepends), p.IsWord(lex.KwNo):
 		p.some()
 		return &ast.Unsupported{Pos: pos, What: "ALTER " + kind + " DEPENDS ON EXTENSION"}

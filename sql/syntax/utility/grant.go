@@ -20,25 +20,23 @@ var grantable = [...]string{
 func (p *parser) grant() ast.Stmt {
 	pos := p.Pos()
 	s := &ast.Grant{Pos: pos, Revoke: p.Next().Word == lex.KwRevoke}
-	admin := false
+	isOfRole := false
 	if s.Revoke {
 		switch {
 		case p.IsWord(lex.KwGrant) && p.WordAhead(1, lex.KwOption):
 			p.ExpectWord(lex.KwGrant, lex.KwOption, lex.KwFor)
 			s.Option = true
-		case p.IsWord(lex.KwAdmin) && p.WordAhead(1, lex.KwOption):
-			p.ExpectWord(lex.KwAdmin, lex.KwOption, lex.KwFor)
-			s.Option, admin = true, true
-		case (p.IsWord(lex.KwInherit) || p.IsWord(lex.KwSet)) && p.WordAhead(1, lex.KwOption):
-			p.later(sqlerr.NotSupported("REVOKE %s OPTION", strings.ToUpper(p.Next().Text)).At(pos))
+		case p.Tok().IsColID() && p.WordAhead(1, lex.KwOption):
+			p.membershipOption(s, p.Pos(), p.ColID(), false)
+			s.Option, isOfRole = true, true
 			p.ExpectWord(lex.KwOption, lex.KwFor)
 		}
 	}
 	all := p.privileges(s)
 	switch {
-	case !admin && p.AcceptWord(lex.KwOn):
+	case !isOfRole && p.AcceptWord(lex.KwOn):
 		p.grantTarget(s)
-	case all:
+	case all, s.Option && !isOfRole:
 		p.Fail()
 	}
 	p.grantees(s)
@@ -88,7 +86,7 @@ func (p *parser) grantTarget(s *ast.Grant) {
 			s.Names = append(s.Names, p.name())
 		case "FUNCTION", "PROCEDURE", "ROUTINE":
 			pos := p.Pos()
-			s.Functions = append(s.Functions, p.functionRef())
+			s.Functions = append(s.Functions, p.functionRef(s.Kind))
 			s.Names = append(s.Names, ast.Name{Pos: pos, Parts: []string{p.source(pos)}})
 		case "LARGE OBJECT":
 			p.number()
@@ -144,18 +142,20 @@ func (p *parser) membershipOptions(s *ast.Grant) {
 		if !on {
 			p.ExpectWord(lex.KwFalse)
 		}
-		switch name {
-		case "admin":
-			s.Option, s.DropsAdmin = on, !on
-		case "inherit":
-			s.Inherit = &on
-		case "set":
-			if !on {
-				p.later(sqlerr.NotSupported("GRANT ... WITH SET FALSE").At(pos))
-			}
-		default:
-			p.later(sqlerr.New(sqlerr.SyntaxError, "unrecognized role option \"%s\"", name).At(pos))
-		}
+		p.membershipOption(s, pos, name, on)
+	}
+}
+
+func (p *parser) membershipOption(s *ast.Grant, pos int, name string, on bool) {
+	switch name {
+	case "admin":
+		s.Membership.Admin = &on
+	case "inherit":
+		s.Membership.Inherit = &on
+	case "set":
+		s.Membership.Set = &on
+	default:
+		p.later(sqlerr.New(sqlerr.SyntaxError, "unrecognized role option \"%s\"", name).At(pos))
 	}
 }
 

@@ -40,10 +40,12 @@ func (p *parser) vacuum() ast.Stmt {
 		}
 	}
 	for more := !p.atEnd(); more; more = p.Accept(lex.Comma) {
-		if pos := p.Pos(); p.AcceptWord(lex.KwOnly) {
+		pos := p.Pos()
+		name, only := p.relation()
+		if only {
 			p.later(sqlerr.NotSupported("ONLY in VACUUM or ANALYZE").At(pos))
 		}
-		s.Tables = append(s.Tables, p.name())
+		s.Tables = append(s.Tables, name)
 		if p.Is(lex.LParen) {
 			p.columns()
 		}

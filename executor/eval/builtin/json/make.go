@@ -183,8 +183,7 @@ func buildJSONObject(e *kernel.Env, dst []byte, s kernel.Site, o *kernel.Operand
 		}
 		t, key := o.Get(k)
 		if key.Null {
-			return dst, sqlerr.New(sqlerr.InvalidParameterValue, "argument %d cannot be null", k+1).
-				WithHint("Object keys should be text.")
+			return dst, sqlerr.New(sqlerr.NullValueNotAllowed, "null value not allowed for object key")
 		}
 		if err := noScalar(t); err != nil {
 			return dst, err
@@ -304,7 +303,7 @@ func jsonToJSONB(kernel.Site) kernel.Func {
 }
 
 // jsonbToScalar binds the casts of jsonb to bool and to numbers: the kind must
-// fit, then the number is cast as numeric is.
+// fit, then the number is cast as numeric is. The JSON null becomes NULL.
 func jsonbToScalar(to types.ID) func(kernel.Site) kernel.Func {
 	want := json.Number
 	if to == types.Bool {
@@ -313,12 +312,16 @@ func jsonbToScalar(to types.ID) func(kernel.Site) kernel.Func {
 	cast := numericCast(to)
 	return func(kernel.Site) kernel.Func {
 		var numbers vector.Vector
+		var present []uint16 // the rows that have a number
 		return func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 			x := kernel.SpansOf(args[0])
 			numbers = vector.Vector{Kind: vector.Bytes, Len: rows.N, Spans: kernel.Resize(numbers.Spans, rows.N), Arena: args[0].Arena}
+			present = present[:0]
 			for _, i := range rows.Selection() {
 				v := json.Value(x.Get(int(i)))
 				switch {
+				case v.Kind() == json.Null:
+					kernel.SetDatum(out, int(i), rows.N, vector.NullDatum)
 				case v.Kind() == json.Number && want != json.Number:
 					return sqlerr.New(sqlerr.InvalidParameterValue, "cannot cast jsonb numeric to type %s", types.Of(to))
 				case v.Kind() != want:
@@ -327,12 +330,13 @@ func jsonbToScalar(to types.ID) func(kernel.Site) kernel.Func {
 					kernel.SetBit(out, int(i), v.Truth())
 				default:
 					x.Alias(&numbers, int(i), v.Bytes())
+					present = append(present, i)
 				}
 			}
-			if to == types.Bool {
+			if len(present) == 0 {
 				return nil
 			}
-			return cast(e, out, []*vector.Vector{&numbers}, rows)
+			return cast(e, out, []*vector.Vector{&numbers}, vector.Rows{N: rows.N, Sel: present})
 		}
 	}
 }

@@ -25,7 +25,8 @@ func MayReplicate(role *schema.Object) bool {
 
 func checkRole(role *schema.Object) error {
 	if !MayReplicate(role) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be superuser or replication role to use replication slots")
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to use replication slots").
+			WithDetail("Only roles with the REPLICATION attribute may use replication slots.")
 	}
 	return nil
 }

@@ -862,7 +862,7 @@ func (r *run) double(x *Item, it item, found *list) outcome {
 	case it.is(json.String):
 		f, is := valid(it.Bytes())
 		if !is {
-			return r.fail(notNumeric, "string argument of jsonpath item method .%s() is not a valid representation of a double precision number", x.Kind.name())
+			return r.fail(notNumeric, "argument \"%s\" of jsonpath item method .%s() is invalid for type double precision", it.Bytes(), x.Kind.name())
 		}
 		it = item{Value: numberOf(decimal.FromFloat64(f))}
 	default:

@@ -8,11 +8,13 @@ class Product(models.Model):
     price = models.DecimalField(max_digits=8, decimal_places=2)
     tags = ArrayField(models.TextField(), default=list)
     details = models.JSONField(default=dict)
+    stock = models.IntegerField(db_default=2, db_comment="pieces")
+    worth = models.GeneratedField(expression=models.F("price") * models.F("stock"), output_field=models.FloatField(), db_persist=True)
     offered = DateTimeRangeField(null=True)
 
     class Meta:
         indexes = [GinIndex(fields=["tags"]), GinIndex(fields=["details"])]
-        constraints = [models.CheckConstraint(check=models.Q(price__gte=0), name="price_not_negative")]
+        constraints = [models.CheckConstraint(condition=models.Q(price__gte=0), name="price_not_negative")]
 
 
 class Order(models.Model):

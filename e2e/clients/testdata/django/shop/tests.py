@@ -7,7 +7,7 @@ from django.contrib.postgres.aggregates import ArrayAgg
 from django.contrib.sessions.backends.db import SessionStore
 from django.core.management import call_command
 from django.db import IntegrityError, connection, transaction
-from django.db.models import Count, Exists, F, OuterRef, Sum, Window
+from django.db.models import AnyValue, Count, Exists, F, OuterRef, Sum, Window
 from django.db.models.functions import Rank, TruncDay
 from django.test import TestCase, TransactionTestCase
 
@@ -41,8 +41,10 @@ class Queries(TestCase):
 
     def test_aggregates(self):
         days = Order.objects.values(day=TruncDay("placed", tzinfo=timezone.utc)).order_by("day")
-        days = days.annotate(total=Sum(F("quantity") * F("product__price")), each=ArrayAgg("quantity", ordering="id"))
+        days = days.annotate(total=Sum(F("quantity") * F("product__price")), each=ArrayAgg("quantity", order_by="id"))
         self.assertEqual([(d["total"], d["each"]) for d in days], [(0, [0]), (9, [1, 2]), (9, [3])])
+        self.assertEqual(Order.objects.aggregate(worth=AnyValue("product__worth")), {"worth": 6})
+        self.assertIn("$1", Product.objects.extra(where=["price > $1"]).explain(generic_plan=True))
         products = Product.objects.annotate(
             sold=Exists(Order.objects.filter(product=OuterRef("pk"))), rank=Window(Rank(), order_by=F("price").desc())
         )

@@ -23,7 +23,7 @@ FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
 WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped
 UNION ALL
 SELECT 3, (contype <> 'p')::int, 'element', format('CONSTRAINT %I %s', conname, pg_get_constraintdef(oid))
-FROM pg_constraint WHERE conrelid = $1::oid AND contype <> 't'
+FROM pg_constraint WHERE conrelid = $1::oid AND contype NOT IN ('t', 'n')
 UNION ALL
 SELECT 4, 0, 'key', pg_get_partkeydef(oid) FROM pg_class WHERE oid = $1::oid AND relkind = 'p'
 UNION ALL
