@@ -236,6 +236,10 @@ func TestS3(t *testing.T) {
 	// A copy of the objects in a directory is a valid place too.
 	succeeds(t, "backup", "--verify", "--to", filepath.Join(root, "bucket/some/prefix"))
 
+	// The server fetches parts of an archive's files.
+	psql(t, target, createCPU, archiveTo("cpu", "s3://bucket/archive"), dropBefore(3))
+	require.Equal(t, "48|1128", psql(t, target, "SELECT count(ts), sum(n) FROM read_parquet('s3://bucket/archive/fasti.public.cpu/*.parquet')"))
+
 	// The server has the same environment, and so can write and prune the place itself.
 	psql(t, source, "DELETE FROM series WHERE ts < '2025-02-01'", scheduleDaily(place))
 	takeScheduled(t, source)

@@ -38,7 +38,7 @@
 // without rows. Buckets that have not ended yet become stale instead. The source then refuses rows
 // for the frozen buckets (gate.go), until the user thaws them with a refresh.
 //
-// A DELETE that purges old rows freezes their buckets in the same way, just before it commits (purge.go).
+// A DELETE that purges old rows freezes their buckets in the same way, just before it commits (purge.go, erosion.go).
 //
 // Dropped slices are gone for older snapshots too. A read therefore also looks at the newest state,
 // and fails with 40001 (serialization_failure) if it would need their rows (read.go).
