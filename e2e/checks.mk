@@ -139,7 +139,7 @@ soak: ## a server under mixed work for LENGTH keeps its bounds of memory and dis
 .PHONY: test-arm64 vet-darwin
 ARM64_UNITS ?= ./kv/base/portable ./kv/column/decimal ./kv/column/vector ./kv/column/nested ./kv/column/encoding ./kv/column/keys ./kv/storage/segment ./kv/storage/mvcc ./kv/replication/wal ./kv/replication/raftlog ./meta/schema \
 	./sql/value ./sql/value/summary ./sql/value/pghash ./sql/value/tochar ./sql/value/textsearch ./planner/physical \
-	./executor/base/sketch ./executor/eval/builtin/... ./executor/eval/compute ./executor/base/hash ./executor/operator/agg
+	./sql/value/sketch ./executor/eval/builtin/... ./executor/eval/compute ./executor/base/hash ./executor/operator/agg
 # Patterns for the names of the logic test files, and for the tests that open what earlier releases have stored.
 ARM64_FILES ?= *
 ARM64_FIXTURES ?= ^TestUpgrade|^TestRelease|^TestFixtures$$|^TestAwkwardBackup$$|Earlier(Release|Bodies)$$

@@ -275,6 +275,10 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		return b.join(n)
 	case *physical.Apply:
 		return b.apply(n)
+	case *physical.AsofSearch:
+		return b.asofSearch(n)
+	case *physical.Attempt:
+		return &attempt{builder: b, node: n}, nil
 	case *physical.Recursive:
 		return b.recursive(n)
 	case *physical.With:
@@ -534,6 +538,16 @@ func (b *builder) apply(n *physical.Apply) (op.Operator, error) {
 		a.Follow(b.env.analysis.On(n), b.env.analysis.On(n.Right))
 	}
 	return made(a, err)
+}
+
+func (b *builder) asofSearch(n *physical.AsofSearch) (op.Operator, error) {
+	left, err := b.build(n.Left)
+	if err != nil {
+		return nil, err
+	}
+	return made(join.NewSearch(left, func() (op.Operator, error) {
+		return (&builder{env: b.env, serial: b.serial, work: b.work, ctes: b.ctes}).build(n.Right)
+	}, n))
 }
 
 func (b *builder) chunked(n *physical.Chunked) (op.Operator, error) {

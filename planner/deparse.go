@@ -191,6 +191,8 @@ func (d *deparser) column(n physical.Node, i int) string {
 		if p := partial(n); p != nil && p.Mode == physical.Partial {
 			return d.column(p, i)
 		}
+	case *physical.AsofSearch:
+		return d.column(&n.Join, i)
 	case *physical.Apply:
 		if n.RightOnly {
 			return d.column(n.Right, i)
@@ -200,7 +202,7 @@ func (d *deparser) column(n physical.Node, i int) string {
 		}
 		return d.column(n.Left, i)
 	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Gather, *physical.DistinctOn, *physical.SingleRow, *physical.Lock, *physical.Choose,
-		*physical.Precompute, *physical.Repartition, *physical.PartitionTop, *physical.PieceResults:
+		*physical.Attempt, *physical.Precompute, *physical.Repartition, *physical.PartitionTop, *physical.PieceResults:
 		return d.column(n.Inputs()[0], i)
 	}
 	if f := n.Fields(); i < len(f) {

@@ -139,6 +139,8 @@ func scans(n physical.Node) int {
 		if n.GivesWay {
 			return scans(n.Branches[0])
 		}
+	case *physical.Attempt:
+		return scans(n.Input)
 	}
 	for _, in := range n.Inputs() {
 		k += scans(in)
@@ -271,6 +273,9 @@ func (x *explainer) node(n physical.Node) *block {
 	}
 	if c, ok := n.(*physical.Choose); ok && c.GivesWay && (x.o.Actual == nil || x.o.Actual(c.Branches[1]) == nil) {
 		return x.node(c.Branches[0])
+	}
+	if a, ok := n.(*physical.Attempt); ok && (x.o.Actual == nil || x.o.Actual(a.Otherwise) == nil) {
+		return x.node(a.Input)
 	}
 	if w, ok := n.(*physical.With); ok {
 		b, q := x.node(w.Input), x.node(w.Query)
@@ -431,6 +436,12 @@ func (x *explainer) describe(n physical.Node) *block {
 		return x.aggregate(n)
 	case *physical.Join:
 		return x.join(n)
+	case *physical.AsofSearch:
+		b := x.join(&n.Join)
+		b.add("Searches Times", "$%d to $%d", n.First, n.First+1)
+		return b
+	case *physical.Attempt:
+		return x.leaf("Sort After All", "")
 	case *physical.Choose:
 		b := x.leaf("Choose", "")
 		switch {

@@ -4,6 +4,7 @@ import (
 	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
@@ -347,8 +348,10 @@ func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rul
 	plan := lower.Plan(chosen, out)
 	isSerial := p.Effect >= expr.Raises || p.Routines || p.ChangesSettings || logical.Volatile(chosen)
 	if !isSerial && o.Off.Use(optimization.ParallelSteps) {
+		isUpgraded := o.Level == 0 || o.Level >= cluster.LevelAnalytics
 		plan = lower.Parallelize(plan, lower.ParallelOptions{
 			Tables: paths.Tables, IsTemplate: o.Placeholders != nil && len(o.Placeholders.Uses) > 0, IsForced: o.ForcesBuckets,
+			TriesRuns: isUpgraded && o.Off.Allows(optimization.TimeRuns), CountsFirstRows: isUpgraded && o.Off.Allows(optimization.SeriesEnds),
 		})
 	}
 	if o.Off != (optimization.Set{}) || optimization.IsCounting() {

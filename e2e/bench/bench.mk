@@ -78,6 +78,8 @@ bench.import = $(report) -run TestImportRate
 bench.operators = ./e2e/bench -run TestOperators -operator-readings $(or $(READINGS),3072000)
 ### archive: the elapsed and the CPU time of archiving READINGS (3072000) beside DuckDB's COPY to Parquet, and the time of read_parquet in both
 bench.archive = ./e2e/bench -run TestArchiveRate -archive-readings $(or $(READINGS),3072000)
+### series: ASOF JOIN beside LATERAL and DuckDB, and time_weight beside avg, over MILLIONS of quotes on NODES (1)
+bench.series = ./e2e/bench -run TestSeriesQuestions -series-quotes $(MILLIONS)000000 -series-nodes $(or $(NODES),1)
 ### follow: fasti migrate --follow beside pgbench's rate, and --finish with ten times the rows
 bench.follow = $(report) -run TestFollowRate
 ### slices: cost against slices: one row a day, and ten times the FLIGHTS

@@ -50,7 +50,13 @@ func TestHoldLevel(t *testing.T) {
 		}
 	})
 	t.Run("new store", func(t *testing.T) {
-		fastitest.AwaitValue(t, fastitest.Start(t, "--in-memory", "--hold-level").DSN(), levelQuery, heldLevel)
+		s := fastitest.Start(t, "--in-memory", "--hold-level")
+		fastitest.AwaitValue(t, s.DSN(), levelQuery, heldLevel)
+		conn := s.Connect(t)
+		for _, sql := range []string{"CREATE TABLE t (s uddsketch)", "CREATE VIEW v AS SELECT median(1)", "SELECT hyperloglog(64, 1)", "SELECT lag(1) IGNORE NULLS OVER ()"} {
+			_, err := conn.Exec(t.Context(), sql)
+			require.ErrorContains(t, err, "0A000", sql)
+		}
 	})
 	t.Run("older format", func(t *testing.T) {
 		dir := filepath.Join(unpack(t, format1, "single.tar.gz"), "single")

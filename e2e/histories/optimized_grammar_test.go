@@ -59,7 +59,7 @@ func newOptimizedGenerator(seed uint64) *generator {
 
 // workloads has, for each optimization by its name, statements that need it. No result depends on the plan. A statement
 // that begins with "!" commits, and may be repeated. The names that are missing have an entry in unreached.
-var workloads = map[string][]string{
+var workloads = withSeriesWorkloads(map[string][]string{
 	"join_order":         {`SELECT count(*) FROM hosts h, marks m, jobs j WHERE j.id = h.id AND j.n = m.id`},
 	"laterals_first":     {`SELECT h.id, m.id FROM hosts h, marks m, unnest(h.tags) u WHERE m.id = u`},
 	"merged_projections": {`SELECT sum(b + 1) FROM (SELECT a * 2 AS b FROM (SELECT due + <number> AS a FROM mail) x) y`},
@@ -136,7 +136,7 @@ var workloads = map[string][]string{
 	"quick_descriptions":     {`SELECT q FROM jobs WHERE id = $?`},
 	"draft_loads":            {`INSERT INTO loaded SELECT id, due FROM mail`},
 	"key_probes":             {`INSERT INTO mail (id, box, due, job) VALUES (0, 0, 0, {<number>|-1})`},
-}
+})
 
 // unreached says which test compares the optimizations that no statement of this generator can reach.
 var unreached = map[string]string{

@@ -81,5 +81,11 @@ func Samples() []Sample {
 		{"timeweightsummary", []string{"SELECT time_weight('LOCF', t, v)" + series}},
 		{"statssummary1d", []string{"SELECT stats_agg(v)" + series}},
 		{"statssummary2d", []string{"SELECT stats_agg(v, v)" + series}},
+		{"candlestick", []string{"SELECT candlestick_agg(t, v, v)" + series}},
+		{"stateagg", []string{"SELECT state_agg(t, v::text)" + series}},
+		{"heartbeatagg", []string{"SELECT heartbeat_agg(t, '1970-01-01Z', '100 years', '1 minute')" + series}},
+		{"hyperloglog", []string{"SELECT hyperloglog(64, v)" + series}},
+		{"timevector_tstz_f64", []string{"SELECT lttb(t, v, 3)" + series}},
+		{"uddsketch", []string{"SELECT percentile_agg(v)::uddsketch" + series}},
 	}
 }

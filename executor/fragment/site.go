@@ -204,8 +204,9 @@ func (s *Site) run(q *op.Context, task Task, out *sender) (busy time.Duration, e
 		return 0, err
 	}
 	defer release()
-	// Combining does not make the values of percentiles fewer.
-	if a := partialOf(task.Plan); a != nil && a != task.Plan && q.Workers > 1 && !slices.ContainsFunc(a.Aggs, physical.Agg.Selects) {
+	// Combining does not make the values of percentiles fewer, and other sites may have the rows between two runs.
+	staysApart := func(g physical.Agg) bool { return g.Selects() || g.ByRuns() }
+	if a := partialOf(task.Plan); a != nil && a != task.Plan && q.Workers > 1 && !slices.ContainsFunc(a.Aggs, staysApart) {
 		combined, err := agg.NewCombine(root, a)
 		if err != nil {
 			return 0, errors.Join(err, root.Close())

@@ -104,8 +104,8 @@ func (f finder) moves(n physical.Node) bool {
 // splittable reports whether the sites can compute partial states of all calls of a.
 func splittable(a *physical.Aggregate) bool {
 	return !slices.ContainsFunc(a.Aggs, func(g physical.Agg) bool {
-		// Only the planner splits a call that collects values, because it knows the cluster's level.
-		if g.NeedsAllRows() && (a.Mode != physical.Partial || !g.CollectsValues()) {
+		// Only the planner splits a call that collects values or runs, because it knows the cluster's level.
+		if g.NeedsAllRows() && (a.Mode != physical.Partial || !g.CollectsValues() && !g.ByRuns()) {
 			return true
 		}
 		// Percentiles with equal arguments share a state, and folding could make them equal at the sites only.

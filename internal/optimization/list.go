@@ -40,6 +40,8 @@ const (
 	MergeJoins
 	LookupJoins
 	NestedLoops
+	AsofSearches
+	TimeRuns
 	MergedMembers
 	ChunkedTests
 	StoredSubqueries
@@ -124,6 +126,8 @@ var list = [count]Entry{
 	MergeJoins:       {"merge_joins", Path, "Joins two sides that come in the wanted order."},
 	LookupJoins:      {"lookup_joins", Path, "Joins a few rows at a time, and keeps their order."},
 	NestedLoops:      {"nested_loops", Path, "Searches one side of a join for each row of the other."},
+	AsofSearches:     {"asof_searches", Path, "Searches the right side of an ASOF join near the times of the left rows."},
+	TimeRuns:         {"time_runs", Path, "Summarizes the rows of a series as they are stored, and sorts only those summaries."},
 	MergedMembers:    {"merged_members", Path, "Merges the key ranges of the values of a short subquery."},
 	ChunkedTests:     {"chunked_tests", Path, "Tests NOT IN for only as many rows as a LIMIT needs."},
 	StoredSubqueries: {"stored_subqueries", Path, "Keeps the rows of a subquery with side effects, so that the plan around it may be repeated."},

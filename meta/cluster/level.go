@@ -55,6 +55,8 @@ const (
 
 	// LevelRowSizes lets a write state the size of its row. An earlier release would count that row twice.
 	LevelRowSizes = 17
+	// LevelAnalytics brings median, IGNORE NULLS and the types that are types.ID.IsAnalytic. An earlier release lacks them.
+	LevelAnalytics = 17
 	// LevelSenderMappings lets a table record how points map to its columns. An earlier release would forget that record.
 	LevelSenderMappings = 17
 	// LevelTableZones lets a table record the time zone of its local times. An earlier release would forget that zone.

@@ -92,6 +92,13 @@ const (
 	TSQuery
 	Citext // text that compares by its lower case
 	LSN    // pg_lsn, a position in a change feed
+	// The results of further aggregates of the toolkit; see IsAnalytic.
+	Candlestick
+	StateAgg
+	HeartbeatAgg
+	HyperLogLog
+	Timevector
+	UDDSketch
 	idEnd
 )
 
@@ -345,6 +352,12 @@ var infos = [idEnd]info{
 	StatsSummary1D:    {16306, 16307, -1, "statssummary1d", "statssummary1d"},
 	StatsSummary2D:    {16308, 16309, -1, "statssummary2d", "statssummary2d"},
 	Citext:            {16310, 16311, -1, "citext", "citext"},
+	Candlestick:       {16312, 16313, -1, "candlestick", "candlestick"},
+	StateAgg:          {16314, 16315, -1, "stateagg", "stateagg"},
+	HeartbeatAgg:      {16316, 16317, -1, "heartbeatagg", "heartbeatagg"},
+	HyperLogLog:       {16318, 16319, -1, "hyperloglog", "hyperloglog"},
+	Timevector:        {16320, 16321, -1, "timevector_tstz_f64", "timevector_tstz_f64"},
+	UDDSketch:         {16322, 16323, -1, "uddsketch", "uddsketch"},
 }
 
 // vectors are the OIDs and names of int2vector and oidvector.
@@ -482,14 +495,21 @@ func ByOID(oid uint32) (Type, bool) {
 
 // Summaries returns the types of the toolkit's summaries. They are built in, but not PostgreSQL's.
 func Summaries() []Type {
-	return []Type{Of(CounterSummary), Of(GaugeSummary), Of(TimeWeightSummary), Of(StatsSummary1D), Of(StatsSummary2D)}
+	return []Type{
+		Of(CounterSummary), Of(GaugeSummary), Of(TimeWeightSummary), Of(StatsSummary1D), Of(StatsSummary2D),
+		Of(Candlestick), Of(StateAgg), Of(HeartbeatAgg), Of(HyperLogLog), Of(Timevector), Of(UDDSketch),
+	}
 }
 
 // OfExtensions returns the built-in types that PostgreSQL gets from extensions.
 func OfExtensions() []Type { return append(Summaries(), Of(Citext)) }
 
 // IsSummary reports whether id is one of Summaries.
-func (id ID) IsSummary() bool { return id >= CounterSummary && id <= StatsSummary2D }
+func (id ID) IsSummary() bool { return id >= CounterSummary && id <= StatsSummary2D || id.IsAnalytic() }
+
+// IsAnalytic reports whether id is one of the summaries that need cluster.LevelAnalytics. Users may have had types
+// or tables of the same names before, and those come first.
+func (id ID) IsAnalytic() bool { return id >= Candlestick && id <= UDDSketch }
 
 // All returns every built-in type that PostgreSQL's pg_type has a row for: the base types in
 // the order of their numbers, pseudo-types among them, then their arrays.

@@ -197,7 +197,7 @@ func (g *grants) objects() error {
 				return err
 			}
 			if o = g.FindObject(n, schema.TypeObject); o == nil {
-				if _, ok := resolve.BuiltinTypeID(name); ok && len(n.Parts) == 1 {
+				if id, ok := resolve.BuiltinTypeID(name); ok && !id.IsAnalytic() && len(n.Parts) == 1 {
 					if g.Kind == "DOMAIN" {
 						return sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a domain", name)
 					}

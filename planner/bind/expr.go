@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/stored"
@@ -262,7 +263,10 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 	if err != nil {
 		return nil, result, resolve.WithPosition(err, pos)
 	}
-	if err := rowArgument(sig, result); err != nil {
+	if err = rowArgument(sig, result); err == nil && sig.Analytic {
+		err = b.RequireLevel(cluster.LevelAnalytics, "function "+sig.Name)
+	}
+	if err != nil {
 		return nil, result, err
 	}
 	out := make([]expr.Expr, len(args))

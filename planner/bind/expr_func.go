@@ -72,6 +72,9 @@ func qualifiedName(err error, n ast.Name) error {
 
 // function binds a call of any kind.
 func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+	if e.IgnoreNulls && (e.Over == nil || !slices.Contains([]string{"lag", "lead", "first_value", "last_value", "nth_value"}, calledName(e))) {
+		return nil, sqlerr.NotSupported("IGNORE NULLS outside the window functions lag, lead, first_value, last_value and nth_value").At(e.Pos)
+	}
 	if c, err := b.resolveRoutine(e, sc, false); err != nil {
 		return nil, err
 	} else if c != nil && c.aggregate != nil {
@@ -92,7 +95,12 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	switch name {
 	case "time_bucket_gapfill":
 		return b.timeBucketGapfill(e, sc)
-	case "locf", "interpolate":
+	case "interpolate":
+		if x, ok, err := b.interpolatedHeartbeats(e, sc); ok || err != nil {
+			return x, err
+		}
+		return b.fill(name, e, sc)
+	case "locf":
 		return b.fill(name, e, sc)
 	case "_pg_truetypid":
 		return b.trueType(e, "atttypid", "typbasetype", sc)
@@ -462,6 +470,9 @@ func (b *Binder) aggregate(name string, u *userAggregate, e *ast.FuncCall, sc *s
 		return nil, err
 	}
 	agg := logical.Agg{Func: sig.ID, Args: args, Distinct: e.Distinct, Filter: filter, T: t, Order: order, Fold: fold}
+	if err := b.rewriteAggregate(sig, &agg, e.Pos); err != nil {
+		return nil, err
+	}
 	owner, err := sc.aggregateOwner(agg, subs, e.Pos)
 	if err != nil {
 		return nil, err

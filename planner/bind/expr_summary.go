@@ -74,6 +74,8 @@ func (b *Binder) arrowAccessor(e *ast.Binary, sc *scope) (x expr.Expr, ok bool, 
 	}
 	call, name := *written, calledName(written)
 	switch {
+	case function.IsAnalytic(name) && !b.isSummary(e.L, sc): // as in doc -> unnest(keys), or with a user's function
+		return nil, false, nil
 	case function.IsAccessor(name), name == "mean", name == "error":
 		call.Args = slices.Concat([]ast.Arg{{Expr: e.L}}, call.Args)
 	case name == "approx_percentile", name == "approx_percentile_rank": // these take the sketch last
@@ -85,10 +87,27 @@ func (b *Binder) arrowAccessor(e *ast.Binary, sc *scope) (x expr.Expr, ok bool, 
 		return nil, true, err
 	}
 	args, names, err := b.callArgs(&call, sc)
-	if err == nil {
+	if err != nil {
+		return nil, true, err
+	}
+	if !function.Has(name, function.SetReturning) {
 		x, err = b.accessor(name, &call, args, names)
+		return x, true, err
+	}
+	sig, args, err := b.resolveBound(name, &call, args, names)
+	if err == nil {
+		x, err = b.setValue(sig, args, &call, sc)
 	}
 	return x, true, err
+}
+
+// isSummary reports whether e is a valid expression whose type is one of the summaries.
+func (b *Binder) isSummary(e ast.Expr, sc *scope) bool {
+	undo, entered := sc.checkpoint(), b.entered
+	x, err := b.bind(e, sc)
+	undo()
+	b.copiedNodes += b.entered - entered // the caller binds it again
+	return err == nil && x.Type().ID.IsSummary()
 }
 
 // seriesOrder returns the order in which an aggregate that summarizes a series needs its rows.

@@ -7,7 +7,6 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
@@ -31,11 +30,11 @@ func (b *Binder) asof(j *logical.Join, conds []expr.Expr, pos int) error {
 		}
 	}
 	isTime := func(c expr.Expr) bool {
-		_, _, ok := ordered(c)
+		_, _, ok := logical.Ordered(c)
 		return ok && logical.Between(c, left, right) != ""
 	}
 	limited := func() bool {
-		return len(others) == 2 && isTime(others[0]) && limitsDistance(others[1], others[0], right)
+		return len(others) == 2 && isTime(others[0]) && logical.DistanceLimit(others[1], others[0], right) != nil
 	}
 	if !limited() {
 		slices.Reverse(others) // the limit may have been written first
@@ -61,45 +60,6 @@ func (b *Binder) asof(j *logical.Join, conds []expr.Expr, pos int) error {
 	return nil
 }
 
-// binaryCall returns the name and the operands of a call with two arguments; the name is "" if e is
-// anything else.
-func binaryCall(e expr.Expr) (name string, l, r expr.Expr) {
-	if c, ok := e.(expr.Call); ok && len(c.Args) == 2 {
-		if sig := function.ByID(c.Func); sig != nil {
-			return sig.Name, c.Args[0], c.Args[1]
-		}
-	}
-	return "", nil, nil
-}
-
-// ordered returns the smaller and the greater operand of an inequality.
-func ordered(c expr.Expr) (small, big expr.Expr, ok bool) {
-	switch op, l, r := binaryCall(c); op {
-	case "<", "<=":
-		return l, r, true
-	case ">", ">=":
-		return r, l, true
-	}
-	return nil, nil, false
-}
-
-// limitsDistance reports whether c is an upper limit on the distance between the operands of the
-// inequality time. If the nearest right row fails such a condition, so do all others. The join can
-// therefore test it after it has chosen the row.
-func limitsDistance(c, time expr.Expr, right logical.Set) bool {
-	earlier, later, _ := ordered(time)
-	small, big, ok := ordered(c)
-	if !ok {
-		return false
-	}
-	if op, l, r := binaryCall(small); op == "-" && expr.Equal(l, later) {
-		return expr.Equal(r, earlier) && !reads(big, right) || // later - earlier <= limit
-			expr.Equal(big, earlier) && !reads(r, right) // later - limit <= earlier
-	}
-	op, l, r := binaryCall(big) // later <= earlier + limit
-	return op == "+" && expr.Equal(small, later) && expr.Equal(l, earlier) && !reads(r, right)
-}
-
 // reads reports whether e reads one of cols.
 func reads(e expr.Expr, cols logical.Set) bool {
 	used := logical.Set{}
@@ -120,7 +80,7 @@ func (b *Binder) asofTolerance(j *logical.Join, e ast.Expr, on *scope) error {
 	if limit = clean(limit, on.level); len(subs) > 0 || reads(limit, right) {
 		return sqlerr.NotSupported("TOLERANCE with a subquery or a column of the right side").At(pos)
 	}
-	earlier, later, _ := ordered(j.On[slices.IndexFunc(j.On, func(c expr.Expr) bool {
+	earlier, later, _ := logical.Ordered(j.On[slices.IndexFunc(j.On, func(c expr.Expr) bool {
 		return logical.Between(c, left, right) != "=" && !left.Covers(c)
 	})])
 	if limit.Type().ID == types.Unknown {

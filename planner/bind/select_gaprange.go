@@ -141,7 +141,7 @@ func (s *rangeSearch) addBounds(conds []expr.Expr, time expr.Expr) {
 		return
 	}
 	for _, c := range conds {
-		switch op, l, r := binaryCall(clean(c, s.sc.level)); {
+		switch op, l, r := logical.BinaryCall(clean(c, s.sc.level)); {
 		case op == "":
 		case expr.Equal(l, time):
 			s.bounds = append(s.bounds, timeBound{op, r})

@@ -27,6 +27,8 @@ type windowCall struct {
 	over *ast.WindowDef
 	call logical.WindowCall
 	col  logical.Col
+	// frame, if not nil, replaces the frame of the window.
+	frame *physical.Frame
 }
 
 // window is a bound window; its expressions are tagged.
@@ -115,8 +117,12 @@ func (b *Binder) windowCall(name string, u *userAggregate, e *ast.FuncCall, sc *
 		return nil, err
 	}
 	c := windowCall{over: e.Over, call: logical.WindowCall{Func: sig.ID, Args: args, Filter: filter, T: t, Fold: fold}, col: b.col(name, t)}
+	var value expr.Expr = c.col.Ref()
+	if e.IgnoreNulls {
+		value, err = b.ignoreNulls(name, &c, e.Pos)
+	}
 	sc.windows.calls = append(sc.windows.calls, c)
-	return c.col.Ref(), nil
+	return value, err
 }
 
 // windows binds the definitions of WINDOW, and those of the calls: of each call
@@ -145,6 +151,9 @@ func (b *Binder) windows(defs []ast.WindowDef, w *windowing, sc *scope) ([]*wind
 			}
 		} else if out[i], err = b.window(c.over, named, &wsc); err != nil {
 			return nil, err
+		}
+		if c.frame != nil {
+			out[i] = &window{partition: out[i].partition, order: out[i].order, frame: *c.frame, framed: true}
 		}
 		if out[i], err = b.orderSeriesWindow(&w.calls[i].call, out[i], sc.level); err != nil {
 			return nil, err

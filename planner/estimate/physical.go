@@ -76,7 +76,9 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		return Relation{}.withRows(recursions * in[0].Rows)
 	case *physical.WorkTable:
 		return Relation{Rows: recursions}
-	case *physical.With, *physical.Chunked:
+	case *physical.AsofSearch:
+		return beside(n.Left, in[0].Relation, in[1].Relation).withRows(in[0].Rows)
+	case *physical.With, *physical.Chunked, *physical.Attempt:
 		return in[1].Relation
 	case *physical.Choose:
 		return in[n.Otherwise].Relation

@@ -135,6 +135,8 @@ type (
 		IsSubquery bool
 		// IsLimited is as in physical.Apply.
 		IsLimited bool
+		// SearchParam, if not 0, makes an Asof join a physical.AsofSearch, and is its First. The Feed is over Left then.
+		SearchParam int
 		// BuildLeft says that a Semi or Anti join should keep its left side in memory, as the smaller one.
 		BuildLeft bool
 		// Feed is as in physical.Join. Its values are over the IDs of the side that is built.

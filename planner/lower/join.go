@@ -2,6 +2,7 @@ package lower
 
 import (
 	"github.com/dejaq/fasti/kv/base/invariants"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -24,7 +25,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	}
 	in := plus(need, n.On...)
 	left := lower(n.Left, in)
-	if n.Kind == physical.Right || n.Kind == physical.Full {
+	if n.Kind == physical.Right || n.Kind == physical.Full || n.SearchParam != 0 {
 		left = gather(left, in)
 	}
 	left = narrow(left, in)
@@ -47,6 +48,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 			j.Inequalities = append(j.Inequalities, physical.Inequality{Right: right.expr(x.Right), Op: x.Op, Left: left.expr(x.Left)})
 		}
 	}
+	var time, within expr.Expr
 	for _, c := range conds {
 		if l, r, ok := hashKeys(c, lcols, rcols, n.Kind == physical.AntiNull); ok {
 			j.LeftKeys = append(j.LeftKeys, left.expr(l))
@@ -54,23 +56,45 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 			continue
 		}
 		if n.Asof && j.Asof == physical.NotAsof {
-			if by, l, r := nearest(c, lcols, rcols); by != physical.NotAsof {
-				j.Asof, j.LeftTime, j.RightTime = by, left.expr(l), right.expr(r)
+			if by, l, r := logical.Nearest(c, lcols, rcols); by != physical.NotAsof {
+				time, j.Asof, j.LeftTime, j.RightTime = c, by, left.expr(l), right.expr(r)
 				continue
 			}
+		} else if n.Asof && within == nil && hasOneType(time) {
+			within = logical.DistanceLimit(c, time, rcols)
 		}
 		j.Residual = append(j.Residual, both.expr(c))
 	}
 	// Every "=" of the function table is over one type or one family of widest.
 	invariants.Check(n.Kind != physical.AntiNull || len(j.LeftKeys) == 1, "NOT IN over %v has no key", n.On)
-	j.Feed = right.feed(n.Feed)
 	j.Out = append(j.Out, left.node.Fields()...)
+	if n.SearchParam != 0 {
+		j.Feed, j.Out = left.feed(n.Feed), append(j.Out, right.node.Fields()...)
+		both.node = asofSearch(n, j, within)
+		return both
+	}
+	j.Feed = right.feed(n.Feed)
 	if n.Filters() {
 		return rel{node: j, pos: left.pos, chain: left.chain}
 	}
 	j.Out = append(j.Out, right.node.Fields()...)
 	both.node, both.chain = j, left.chain
 	return both
+}
+
+// hasOneType reports whether a comparison needs no time zone, so that distances mean the same on both its sides.
+func hasOneType(comparison expr.Expr) bool {
+	a, b, _ := logical.Ordered(comparison)
+	return a.Type().ID == b.Type().ID || logical.IsInteger(a.Type().ID)
+}
+
+// asofSearch returns the search that computes j, the lowered n. within is the limit of its tolerance, or nil.
+func asofSearch(n *logical.Join, j *physical.Join, within expr.Expr) *physical.AsofSearch {
+	s := &physical.AsofSearch{Join: *j, First: n.SearchParam, IsLimited: n.IsLimited}
+	if within != nil && logical.Constant(within) && (within.Type().ID == types.Interval || logical.IsInteger(within.Type().ID)) {
+		s.Within = within
+	}
+	return s
 }
 
 // feed lowers a Feed, which may be nil, whose values come from the rows of r.
@@ -119,29 +143,4 @@ func hashKeys(c expr.Expr, left, right logical.Set, constants bool) (l, r expr.E
 		}
 	}
 	return logical.SameType(l, r)
-}
-
-// nearest splits the inequality of an ASOF join into a left and a right time of
-// one type; NotAsof when c is none.
-func nearest(c expr.Expr, left, right logical.Set) (by physical.Asof, l, r expr.Expr) {
-	op := logical.Between(c, left, right)
-	by = map[string]physical.Asof{
-		">=": physical.AtOrBefore, ">": physical.Before, "<=": physical.AtOrAfter, "<": physical.After,
-	}[op]
-	if by == physical.NotAsof {
-		return by, nil, nil
-	}
-	args := c.(expr.Call).Args
-	l, r = args[0], args[1]
-	if !left.Covers(l) { // 5 > 3 is 3 < 5
-		l, r = r, l
-		by = map[physical.Asof]physical.Asof{
-			physical.AtOrBefore: physical.AtOrAfter, physical.Before: physical.After,
-			physical.AtOrAfter: physical.AtOrBefore, physical.After: physical.Before,
-		}[by]
-	}
-	l, r, ok := logical.SameType(l, r)
-	// As "=", every other comparison is over one type or one family of widest.
-	invariants.Check(ok, "%v cannot be ordered with %v", l, r)
-	return by, l, r
 }

@@ -3,6 +3,7 @@ package lower
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
 )
@@ -21,6 +22,8 @@ type ParallelOptions struct {
 	IsTemplate bool
 	// IsForced takes every input for large, for tests.
 	IsForced bool
+	// TriesRuns allows aggregations by runs, and CountsFirstRows a physical.Scan.FirstCount.
+	TriesRuns, CountsFirstRows bool
 }
 
 // Parallelize changes a plan in place, and returns its new root. The plan must have neither volatile
@@ -59,6 +62,12 @@ func (p *parallelizer) rewrite(n physical.Node, keepsOrder bool) physical.Node {
 	case *physical.Window, *physical.DistinctOn:
 		return p.overSortedRows(n, keepsOrder)
 	case *physical.Aggregate:
+		if p.TriesRuns && n.Mode == physical.Single {
+			if split := p.byRuns(n); split != nil {
+				optimization.TimeRuns.Count()
+				return &physical.Attempt{Input: split, Otherwise: p.aggregate(n)}
+			}
+		}
 		return p.aggregate(n)
 	case *physical.Sort:
 		return p.sort(n)
@@ -103,6 +112,8 @@ func inputOf(n physical.Node) *physical.Node {
 		return &n.Input
 	case *physical.Insert:
 		return &n.Input
+	case *physical.AsofSearch:
+		return &n.Left
 	}
 	return nil
 }

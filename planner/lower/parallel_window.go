@@ -85,11 +85,15 @@ func (p *parallelizer) dropLaterRows(f *physical.Filter) {
 		return
 	}
 	s, ok := w.Input.(*physical.Sort)
-	if !ok || !sortsAllRows(s) || !p.mayBeLarge(s.Input) {
+	if !ok || !sortsAllRows(s) {
 		return
 	}
 	for i, cond := range f.Conds {
-		if top := rankBound(w, cond); top != nil && p.addPartitionTop(s, top) {
+		top := rankBound(w, cond)
+		if top == nil {
+			continue
+		}
+		if skips := p.skipLaterRows(s.Input, top); p.mayBeLarge(s.Input) && p.addPartitionTop(s, top) || skips {
 			// The calls have wrong results for the later rows that remain, so no other condition may see those.
 			f.Conds = slices.Insert(slices.Delete(f.Conds, i, i+1), 0, cond)
 			return

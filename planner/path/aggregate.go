@@ -95,25 +95,37 @@ func (c *chooser) anyRow(n *logical.Aggregate) (_ plan, ok bool) {
 	return p.below(n), scan != nil && !mayDrop
 }
 
-// extremeOfEachGroup plans min or max for a few large groups, by a scan that leaps from the first row of one group
+// extremeOfEachGroup plans DISTINCT, min or max for a few large groups, by a scan that leaps from the first row of one group
 // to that of the next.
 func (c *chooser) extremeOfEachGroup(n *logical.Aggregate) (_ plan, ok bool) {
+	if p, ok := n.Input.(*logical.Project); ok && len(n.Aggs) == 0 && !logical.Volatile(p) {
+		if keys := inline(n.Keys, p.Out, p.Exprs); len(keys) == len(n.Keys) && slices.EqualFunc(keys, n.Keys, isPlainCopy) {
+			n = &logical.Aggregate{Input: p.Input, Keys: keys, KeyCols: n.KeyCols}
+		}
+	}
 	s, ok := n.Input.(*logical.Scan)
-	if !ok || len(n.Keys) == 0 || !hasOnlyExtremes(n) || !c.isRepeatable(s) || len(s.Probes) > 0 || s.Table.Sliced() {
+	if !ok || len(n.Keys) == 0 || len(n.Aggs) > 0 && !hasOnlyExtremes(n) || !c.isRepeatable(s) || len(s.Probes) > 0 || s.Table.Sliced() && len(n.Aggs) > 0 {
 		return plan{}, false
 	}
-	order := extremeOrder(&n.Aggs[0])
+	var order []physical.SortKey
+	if len(n.Aggs) > 0 {
+		order = extremeOrder(&n.Aggs[0])
+	}
 	if slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return sharedKeys(extremeOrder(&a), order) == 0 }) {
 		return plan{}, false
 	}
 	// The scan also visits the groups that its conditions drop.
 	table := c.Tables.Table(s, 0)
 	cost := openCost + table.Groups(n.Keys)*float64(s.Table.Partitions)*seekCost
+	wanted := 0.0
+	if s.Table.Sliced() {
+		cost, wanted = cost*slicedShards, table.Groups(n.Keys)
+	}
 	if slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return !table.IsSampled(k) }) || !c.mayTry() || cost > c.whole(s).cost/margin {
 		return plan{}, false
 	}
 	for _, isDesc := range []bool{false, true} {
-		g := goal{rows: math.Inf(1), groups: len(n.Keys)}
+		g := goal{rows: math.Inf(1), groups: len(n.Keys), wantedGroups: wanted}
 		for _, k := range n.Keys {
 			g.keys = append(g.keys, physical.SortKey{Expr: k, Desc: isDesc, NullsFirst: isDesc})
 		}
@@ -124,6 +136,12 @@ func (c *chooser) extremeOfEachGroup(n *logical.Aggregate) (_ plan, ok bool) {
 		}
 	}
 	return plan{}, false
+}
+
+// isPlainCopy reports whether e is a column of the same type as its use above a projection.
+func isPlainCopy(e, above expr.Expr) bool {
+	_, isColumn := e.(expr.Column)
+	return isColumn && e.Type().ID == above.Type().ID
 }
 
 func hasPrimaryKey(leaf logical.Node) bool {

@@ -16,6 +16,8 @@
 // join probes the side that streams. A lookup join runs a hash join for each growing chunk of its outer
 // rows, and so keeps their order. A nested loop makes the conditions part of the scan's filter instead.
 //
+// An ASOF join passes ranges of time to its right side in the same way; see asof.go.
+//
 // # Wrong estimates
 //
 // Estimates are often wrong, most of all for a queue. So the choices favour plans whose worst case is

@@ -57,11 +57,14 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 	if isGate(n) && !g.isAllRows() {
 		return c.gated(n, g)
 	}
+	if n.Asof {
+		if p, ok := c.asofSearch(n, g); ok {
+			return p
+		}
+		return c.hashJoin(n)
+	}
 	hashed := c.hashJoin(n)
 	best := hashed
-	if n.Asof {
-		return best
-	}
 	for _, s := range sidesOf(n) {
 		if !g.isLimited() && c.isLease(s.outer) && n.Kind != physical.Semi && n.Kind != physical.Anti {
 			if p, ok := c.lookup(s, allRows(), c.rows(s.outer)); ok {

@@ -31,6 +31,8 @@ func OwnEffect(n Node) expr.Effect {
 		add(n.LeftKeys...)
 		add(n.RightKeys...)
 		add(n.Residual...)
+	case *AsofSearch:
+		return OwnEffect(&n.Join)
 	case *Apply:
 		add(n.Residual...)
 	case *Aggregate:

@@ -54,6 +54,8 @@ const (
 	kindPieces
 	kindPieceResults
 	kindArchiveScan
+	kindAsofSearch
+	kindAttempt
 	kindEnd
 )
 
@@ -69,7 +71,7 @@ var emptyNodes = [kindEnd]Node{
 	kindWorkTable: &WorkTable{}, kindWith: &With{}, kindCTEScan: &CTEScan{}, kindWindow: &Window{},
 	kindGapFill: &GapFill{}, kindChange: &Change{}, kindConflict: &Conflict{}, kindUpsert: &Upsert{},
 	kindCreateIndex: &CreateIndex{}, kindPrecompute: &Precompute{}, kindRepartition: &Repartition{}, kindPartitionTop: &PartitionTop{},
-	kindPieces: &Pieces{}, kindPieceResults: &PieceResults{},
+	kindPieces: &Pieces{}, kindPieceResults: &PieceResults{}, kindAsofSearch: &AsofSearch{}, kindAttempt: &Attempt{},
 }
 
 // newNode returns an empty node of a kind, nil for none.
@@ -129,7 +131,7 @@ func (c *coder) node(v *Node) {
 			c.bool(&l.Desc)
 			c.bool(&l.IsDistinct)
 		})
-		c.ints(&n.FirstOf)
+		c.firstOf(n)
 		c.bool(&n.OnePerRun)
 		maybe(c, &n.Sample, c.sample)
 		c.fields(&n.Out)
@@ -347,6 +349,11 @@ func (c *coder) node(v *Node) {
 		c.bool(&n.RightOnly)
 		c.bool(&n.IsLimited)
 		c.fields(&n.Out)
+	case *AsofSearch:
+		c.asofSearch(n)
+	case *Attempt:
+		c.node(&n.Input)
+		c.node(&n.Otherwise)
 	case *Lock:
 		c.node(&n.Input)
 		list(c, &n.Rows, func(r *RowLock) {

@@ -151,7 +151,7 @@ func (g *gen) node(depth int) Node {
 	switch rapid.SampledFrom(kinds).Draw(g.t, "kind") {
 	case kindScan:
 		return &Scan{
-			Table: g.table(), Alias: g.string(), Columns: g.ints(), FirstOf: g.ints(), OnePerRun: g.bool(), Unread: g.ints(), Decimals: g.ints(),
+			Table: g.table(), Alias: g.string(), Columns: g.ints(), FirstOf: []int{g.int(0, 9), 2}, FirstCount: g.int(0, 5), OnePerRun: g.bool(), Unread: g.ints(), Decimals: g.ints(),
 			Runs: g.ints(), Filter: g.exprs(2), Coarse: g.exprs(1), BucketLimit: &BucketLimit{g.expr(1), g.int(0, 9)}, Path: g.path(), Out: g.fields(),
 		}
 	case kindVirtualScan:
@@ -251,6 +251,11 @@ func (g *gen) node(depth int) Node {
 		return &Repartition{Input: in(), Keys: g.exprs(1), Range: &SortKey{g.expr(1), g.bool(), g.bool()}, IsOrdered: g.bool()}
 	case kindPieces:
 		return &Pieces{Input: in(), Behind: 12, Ahead: 1, Edges: 2600, IsForced: g.bool()}
+	case kindAsofSearch:
+		join := Join{Left: in(), Right: in(), Asof: Before, LeftTime: g.expr(1), RightTime: g.expr(1), Out: g.fields()}
+		return &AsofSearch{Join: join, First: 3, Within: g.expr(1), IsLimited: g.bool()}
+	case kindAttempt:
+		return &Attempt{Input: in(), Otherwise: in()}
 	case kindPieceResults:
 		return &PieceResults{Input: in()}
 	case kindPartitionTop:
@@ -376,7 +381,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = &SortKey{one, true, true}
 			case **Feed:
 				*x = &Feed{[]FedValue{{1, one}}, 2}
-			case *Path:
+			case *Path, *Join:
 				fill(f, zero)
 			case *[]Span:
 				*x = []Span{{{1, KeyIn, []expr.Expr{one}, 2, true, true}}}

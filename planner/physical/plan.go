@@ -71,6 +71,8 @@ type (
 		// FirstOf, positions of columns, says that in SliceOrder a row is not wanted when
 		// an earlier stretch has given one that is equal in them.
 		FirstOf []int
+		// FirstCount, if not 0, says that it takes so many such rows, and not one.
+		FirstCount int
 		// OnePerRun says that the table is ordered by the one column of FirstOf and then by
 		// time, and nothing else decides which row is first: of sorted rows that follow each
 		// other with one value the last is enough, or the first when Order is not Desc.

@@ -119,7 +119,7 @@ func (r *Resolver) LookupStoredRelation(n ast.Name) (rel Relation, err error) {
 
 // storedTypeDef finds a type that a stored text names without its schema.
 func (r *Resolver) storedTypeDef(name string) (*types.Def, error) {
-	if _, err := BuiltinType(ast.TypeName{Name: ast.Name{Parts: []string{name}}}); err == nil {
+	if t, err := BuiltinType(ast.TypeName{Name: ast.Name{Parts: []string{name}}}); err == nil && !t.ID.IsAnalytic() {
 		return nil, nil
 	}
 	home, err := r.homeOf(name, func(ns string) schema.ObjectID {

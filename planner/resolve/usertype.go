@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -22,9 +23,9 @@ func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	parts := n.Name.Parts
 	name := parts[len(parts)-1]
 	if len(parts) == 1 || parts[len(parts)-2] == "pg_catalog" {
-		// Users may have defined their own citext, which PostgreSQL has in an extension.
-		if id, ok := BuiltinTypeID(name); ok && id != types.Citext || len(parts) > 1 {
-			return BuiltinType(n)
+		// Users may have defined their own types with the names of those that PostgreSQL has in extensions.
+		if id, ok := BuiltinTypeID(name); ok && id != types.Citext && !id.IsAnalytic() || len(parts) > 1 {
+			return r.availableType(n)
 		}
 	}
 	if base := standardDomains[name]; base != "" && len(parts) > 1 && parts[len(parts)-2] == "information_schema" {
@@ -55,7 +56,7 @@ func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	case d == nil && len(parts) > 1 && parts[len(parts)-2] != "public":
 		return types.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type \"%s\" does not exist", JoinName(parts)).At(n.Pos)
 	case d == nil:
-		return BuiltinType(n)
+		return r.availableType(n)
 	case stored == nil && r.Stored == nil && r.foreignTemporary(d.Namespace):
 		return types.Type{}, sqlerr.NotSupported("a temporary type of another session").At(n.Pos)
 	case n.SetOf:
@@ -71,6 +72,15 @@ func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 		t = t.Array()
 	}
 	return t, nil
+}
+
+// availableType is BuiltinType, but refuses a type that some nodes may not know yet.
+func (r *Resolver) availableType(n ast.TypeName) (types.Type, error) {
+	t, err := BuiltinType(n)
+	if err == nil && t.ID.Elem().IsAnalytic() {
+		err = r.RequireLevel(cluster.LevelAnalytics, "type "+t.String())
+	}
+	return t, err
 }
 
 // temporaryRowType returns the row type of the temporary table or view that n names, or nil.

@@ -1,6 +1,7 @@
 package span
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -97,6 +98,11 @@ func (b *bounder) of(cond expr.Expr) []physical.KeyCond {
 		return b.column(c.Op, c.Values[0])
 	}
 	call, _ := operand.(expr.Call)
+	for _, e := range append([]expr.Expr{operand}, call.Args...) {
+		if local, ok := e.(expr.Call); ok && b.isInZone(local) {
+			return b.inZone(cond, local)
+		}
+	}
 	if !slices.ContainsFunc(call.Args, b.is) {
 		return nil
 	}
@@ -104,10 +110,27 @@ func (b *bounder) of(cond expr.Expr) []physical.KeyCond {
 	case sig == nil:
 	case sig.Kind == function.Cast && len(call.Args) == 1:
 		return b.cast(c.Op, sig.Result, c.Values[0])
-	case sig.Name == "time_bucket" || sig.Name == "date_trunc":
+	case sig.Name == "time_bucket" || sig.Name == "date_trunc" || sig.Name == "date_bin":
 		return b.bucket(c.Op, sig, call, c.Values[0])
 	}
 	return nil
+}
+
+// isInZone reports whether a call is "column AT TIME ZONE constant".
+func (b *bounder) isInZone(call expr.Call) bool {
+	return (call.Func == "timezone(text,timestamptz)" || call.Func == "timezone(text,timestamp)") && b.is(call.Args[1]) && expr.IsConstant(call.Args[0])
+}
+
+// inZone handles a condition on such a call. It finds the bounds of the call's result, and converts them back.
+func (b *bounder) inZone(cond expr.Expr, local expr.Call) (bounds []physical.KeyCond) {
+	const id = math.MaxInt32 // of no other column
+	result := bounder{id, local.T.ID}
+	cond = logical.Rewrite(cond, func(e expr.Expr) (expr.Expr, bool) { return expr.Column{Index: id, T: local.T}, expr.Equal(e, local) })
+	inverse := function.MakeID("timezone", []types.ID{types.Text, local.T.ID}, false)
+	for _, c := range result.of(cond) {
+		bounds = append(bounds, b.weak(c.Op, expr.Call{Func: inverse, Args: []expr.Expr{local.Args[0], c.Values[0]}, T: types.Of(b.t)})...)
+	}
+	return bounds
 }
 
 // Bound returns the condition "column op v" as a list, which is empty if v is nil.
@@ -189,8 +212,8 @@ func (b *bounder) cast(op physical.KeyOp, to types.ID, v expr.Expr) []physical.K
 	return nil
 }
 
-// bucket handles time_bucket(width, column) op v and date_trunc(unit, column)
-// op v: the start of a bucket is at most the column, and the column lies before
+// bucket handles a comparison of time_bucket, date_bin or date_trunc of the column
+// with v: the start of a bucket is at most the column, and the column lies before
 // the start plus the width.
 func (b *bounder) bucket(op physical.KeyOp, sig *function.Signature, call expr.Call, v expr.Expr) []physical.KeyCond {
 	if len(call.Args) < 2 || !b.is(call.Args[1]) || call.T.ID != b.t || !expr.IsConstant(call.Args[0]) {
@@ -199,8 +222,9 @@ func (b *bounder) bucket(op physical.KeyOp, sig *function.Signature, call expr.C
 	if b.t == types.Interval { // it is cut towards zero
 		return nil
 	}
-	for _, a := range call.Args[2:] {
-		if !logical.Constant(a) || !MovesAlike(a) {
+	hasZone := len(call.Args) > 2 && call.Args[2].Type().ID == types.Text
+	for i, a := range call.Args[2:] {
+		if !logical.Constant(a) || !MovesAlike(a) && (i > 0 || !hasZone) {
 			return nil
 		}
 	}
@@ -214,11 +238,17 @@ func (b *bounder) bucket(op physical.KeyOp, sig *function.Signature, call expr.C
 		if v.Type().ID != b.t {
 			return nil
 		}
+		if hasZone {
+			return b.span(op, v, width, true, b.spare(width, true)+1)
+		}
 		return b.span(op, v, width, false, b.spare(width, len(call.Args) > 2))
 	case types.Text:
 		iv, ok := unitLength(c.Value.S)
 		if !known || !ok || sig.Name != "date_trunc" || v.Type().ID != b.t {
 			return nil
+		}
+		if hasZone { // as for time_bucket, the buckets are not those of the session's zone
+			return b.span(op, v, intervalConst(iv), true, b.spare(intervalConst(iv), true)+1)
 		}
 		spare := 0
 		if b.t == types.Timestamptz {

@@ -173,6 +173,7 @@ var orderless = map[string]bool{
 	"regr_count": true, "regr_intercept": true, "regr_r2": true, "regr_slope": true, "regr_sxx": true, "regr_sxy": true, "regr_syy": true,
 	"first": true, "last": true, "percentile_agg": true, "rollup": true, "histogram": true,
 	"stats_agg": true, "rolling": true, "any_value": true,
+	"median": true, "candlestick_agg": true, "heartbeat_agg": true, "hyperloglog": true, "approx_count_distinct": true, "lttb": true,
 }
 
 // ByTime reports whether an aggregate gets its rows in the order of its second

@@ -120,7 +120,7 @@ daterange s
 `
 
 func (t *table) addCasts() {
-	for line := range strings.Lines(pgCast + scalarCasts + citextCasts + regCasts()) {
+	for line := range strings.Lines(pgCast + scalarCasts + citextCasts + sketchCasts + regCasts()) {
 		f := strings.Fields(line)
 		if len(f) == 0 {
 			continue

@@ -11,7 +11,7 @@ func (s *Signature) OfExtension() bool {
 		"uuid_generate_v1", "uuid_generate_v1mc", "uuid_generate_v3", "uuid_generate_v4", "uuid_generate_v5":
 		return true
 	}
-	return s.Recent || s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
+	return s.Recent || s.Analytic || s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
 }
 
 // IsRelocatable reports whether name is that of a function which an extension has in PostgreSQL, and

@@ -116,11 +116,11 @@ func (t *table) nameRegexpParameters() {
 }
 
 // YieldsToUsers reports whether a user-defined function that fits a call with these arguments is
-// preferred to s. Users may have written their own version of a Recent function while Fasti lacked it,
+// preferred to s. Users may have written their own version of a Recent or Analytic function while Fasti lacked it,
 // and their programs must keep calling that. They cannot have passed it a type that Fasti lacked too.
 // Fasti's own functions for tables are as new, and remain reachable in the schema fasti.
 func (s *Signature) YieldsToUsers(args []types.Type) bool {
-	return IsOwnTableFunction(s.Name) || s.Recent && !slices.ContainsFunc(args, func(t types.Type) bool {
-		return t.ID == types.TSVector || t.ID == types.TSQuery || t.ID == types.Citext
+	return IsOwnTableFunction(s.Name) || (s.Recent || s.Analytic) && !slices.ContainsFunc(args, func(t types.Type) bool {
+		return t.ID == types.TSVector || t.ID == types.TSQuery || t.ID == types.Citext || t.ID.IsAnalytic()
 	})
 }

@@ -80,6 +80,8 @@ type Signature struct {
 	ManagesTables, ChangesTables, Procedure bool
 	// Recent marks the functions of text search, citext, pg_trgm and PostgreSQL 16 to 18.
 	Recent bool
+	// Analytic marks the functions that need cluster.LevelAnalytics.
+	Analytic bool
 	// Routine is the OID of a user-defined function, and 0 for a built-in one.
 	Routine uint32
 

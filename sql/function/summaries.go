@@ -104,15 +104,15 @@ func (s *Signature) UsesSummaries() bool {
 }
 
 // SummarizesSeries reports whether an aggregate needs its input in the order of time: counter_agg,
-// gauge_agg, time_weight and their rollups.
+// gauge_agg, time_weight and their rollups, and state_agg.
 func (s *Signature) SummarizesSeries() bool {
 	return s.Kind == Aggregate &&
-		(s.Result == types.CounterSummary || s.Result == types.GaugeSummary || s.Result == types.TimeWeightSummary)
+		(s.Result == types.CounterSummary || s.Result == types.GaugeSummary || s.Result == types.TimeWeightSummary || s.Name == "state_agg")
 }
 
-// IsAccessor reports whether a scalar function of this name reads a summary.
+// IsAccessor reports whether a scalar or set-returning function of this name reads a summary.
 func IsAccessor(name string) bool {
-	return slices.ContainsFunc(signatures().byName[name], func(s *Signature) bool { return s.Kind == Scalar && s.UsesSummaries() })
+	return slices.ContainsFunc(signatures().byName[name], func(s *Signature) bool { return (s.Kind == Scalar || s.Kind == SetReturning) && s.UsesSummaries() })
 }
 
 // withoutGuessedSummaries removes the candidates that would take an untyped first argument for a

@@ -104,6 +104,7 @@ func newTable() *table {
 	t.addLines(SetReturning, jsonSets)
 	t.addTimescale()
 	t.addSummaries()
+	t.addAnalytics()
 	t.addRanges()
 	t.addRecent()
 	t.addNames(namedArguments)

@@ -26,6 +26,7 @@
 //   - textsearch, trigram: tsvector and tsquery, wrapping the Snowball stemmer; the similarities of
 //     pg_trgm.
 //   - inverted: the terms under which gin indexes store values, and those that a search looks up.
+//   - sketch: the sketches of percentile_agg.
 //   - summary: the summaries of counter_agg, time_weight and stats_agg: their arithmetic and
 //     encoding.
 //   - ranges: the values of range types: their set operations and encoding.

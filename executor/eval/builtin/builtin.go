@@ -35,7 +35,7 @@ var entries = sync.OnceValue(func() kernel.Table {
 
 // setEntries does the same for the set-returning functions.
 var setEntries = sync.OnceValue(func() kernel.SetTable {
-	return kernel.Merge(series.SetEntries(), json.SetEntries(), system.SetEntries(), array.SetEntries(), text.SetEntries(), search.SetEntries())
+	return kernel.Merge(series.SetEntries(), json.SetEntries(), system.SetEntries(), array.SetEntries(), text.SetEntries(), search.SetEntries(), toolkit.SetEntries())
 })
 
 // LookupSet returns the function that makes the kernel of a set-returning signature, or nil.

@@ -41,6 +41,8 @@ type Aggregate struct {
 	spilled int64   // bytes that DISTINCT calls have written to files
 
 	expected int // the argument of ExpectGroups
+	// runCount and runRows are totals of a partial step by runs.
+	runCount, runRows int
 	// isFull says that a Partial gives its groups early for lack of memory, and not to send collected values.
 	isFull        bool
 	bypass        *bypass     // nil if all rows go into the table
@@ -146,6 +148,8 @@ type call struct {
 	inputs  []types.Type
 
 	agg physical.Agg
+	// step is the mode in which a call works by runs. It is Single for all other calls.
+	step physical.AggMode
 	// quantile is the state of a percentile that selects, if the call gives results.
 	quantile *quantile
 	// follows says that the call takes no rows, because it shares the values of an earlier percentile.
@@ -160,7 +164,9 @@ func newCall(g physical.Agg, in []types.Type, mode, gives physical.AggMode, earl
 	all := inputs(g)
 	c := &call{agg: g, kind: vector.KindOf(g.T), args: len(all), collects: g.CollectsValues()}
 	if g.NeedsAllRows() {
-		if !c.collects && mode != physical.Single {
+		if mode != physical.Single && g.ByRuns() {
+			c.step = gives
+		} else if !c.collects && mode != physical.Single {
 			return nil, sqlerr.New(sqlerr.InternalError, "partial aggregate %s with DISTINCT or an order", g.Func)
 		}
 		for _, e := range all {
@@ -215,12 +221,20 @@ func (c *call) renew() (err error) {
 		ts[i] = e.Type()
 	}
 	strict := false
-	if len(g.Order) > 0 {
-		if c.sorted, strict, err = newSorted(g, ts); err != nil {
-			return err
-		}
+	newInner := func(q *op.Context) (state, bool, error) { return newStateOf(q, g, ts) }
+	switch {
+	case c.step == physical.Partial:
+		c.state, strict, err = newRuns(g, ts)
+	case c.step == physical.Final:
+		c.sorted, err = newSortedRuns(g, ts)
+		c.state = sortedRuns{c.sorted}
+	case len(g.Order) > 0:
+		c.sorted, strict, err = newSorted(g, ts, newInner)
 		c.state = c.sorted
-	} else if c.state, strict, err = newStateOf(nil, g, ts); err != nil {
+	default:
+		c.state, strict, err = newInner(nil)
+	}
+	if err != nil {
 		return err
 	}
 	if strict {
@@ -401,8 +415,12 @@ func (a *Aggregate) build() (passed *vector.Batch, _ error) {
 		if err != nil {
 			return nil, err
 		}
+		endsRuns, err := a.endsRuns(b.Count())
+		if err != nil {
+			return nil, err
+		}
 		a.isFull, err = a.keep()
-		if a.more = a.isFull || a.hasCollectedEnough(); err != nil || a.more {
+		if a.more = a.isFull || endsRuns || a.hasCollectedEnough(); err != nil || a.more {
 			return nil, err
 		}
 	}

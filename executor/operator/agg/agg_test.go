@@ -82,7 +82,7 @@ func everyCall() []physical.Agg {
 			// Of arrays by TestArrayAgg and the records of e2e/logictest.
 			continue
 		case s.Name == "percentile_agg" || s.Name == "rollup":
-			continue // a sketch depends on the order of a sum; see executor/base/sketch
+			continue // a sketch depends on the order of a sum; see sql/value/sketch
 		case s.UsesSummaries():
 			continue // see sql/value/summary and TestSummariesMatchPlainSQL in e2e/logictest
 		case s.Name == "histogram":

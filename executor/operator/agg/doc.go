@@ -19,8 +19,10 @@
 //	  of numeric                       Bytes sum, Bytes sum of squares, Int64 rows
 //	min, max, bool_*, bit_*            the value, NULL for none
 //	rate, increase, delta, …           Int64 rows; Float64 value and Int64 time of the first, the last but one, the last; Float64 increase
-//	percentile_agg, rollup             Bytes sketch (executor/base/sketch)
+//	percentile_agg, rollup             Bytes sketch (sql/value/sketch)
 //	stats_agg, counter_agg, …          Bytes state (sql/value/summary)
+//	median                             Bytes values
+//	fasti_nth, fasti_nth_last          Bytes array of at most n values, Int32 n
 //	histogram                          Bytes array of counts
 //	first, last                        value, time (NULL for none)
 //	corr, covar_*, regr_*              Float64 rows, Sx, Sxx, Sy, Syy, Sxy
@@ -46,6 +48,10 @@
 // and sorts them when the first result is requested (type sorted). It has no partial state, so it
 // cannot be split over workers. If memory runs short, the rows go to a file. They are then sorted
 // and fed to ordinary states, one group at a time (type outside).
+//
+// The aggregates over a series in time can be split nevertheless. A Partial then returns its groups after each
+// batch, and the Final sorts those states and not the rows (type runs). If they overlap in time, it fails, and a
+// physical.Attempt runs the plan that sorts.
 //
 // Percentiles of numbers and times keep only their values, and select from them (type selection). They and
 // some DISTINCT calls can be split: their partial state is one Bytes column with the values (type collected).

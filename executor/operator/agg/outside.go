@@ -98,7 +98,7 @@ func (o *outside) take(to, most int) (*vector.Batch, error) {
 
 // finalOutside is final for rows outside memory.
 func (s *sorted) finalOutside(from, to int, out *column) error {
-	inner, _, err := newStateOf(s.q, s.call, s.ts)
+	inner, _, err := s.newInner(s.q)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,9 @@
 package agg
 
 import (
-	"github.com/dejaq/fasti/executor/base/sketch"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/sketch"
 )
 
 // sketches is percentile_agg of numbers, and rollup of what it gives.

@@ -41,16 +41,17 @@ func at(list []expr.Expr, e expr.Expr) int {
 // an ordinary state, or an ordered-set aggregate picks from them. There is no
 // partial state. Rows that do not fit in memory go to a file (see outside).
 type sorted struct {
-	q       *op.Context
-	grown   func() error // Aggregate's
-	account *op.Account  // of what sorting takes
-	call    physical.Agg
-	ts      []types.Type // of the arguments
-	inner   state        // of an ordinary aggregate
-	set     orderedSet   // else
-	keys    []sort.Key
-	direct  int // first column of the direct arguments
-	flag    int // column of hypothetical, -1 for none
+	q        *op.Context
+	grown    func() error // Aggregate's
+	account  *op.Account  // of what sorting takes
+	call     physical.Agg
+	ts       []types.Type // of the arguments
+	newInner func(*op.Context) (_ state, strict bool, _ error)
+	inner    state      // of an ordinary aggregate
+	set      orderedSet // else
+	keys     []sort.Key
+	direct   int // first column of the direct arguments
+	flag     int // column of hypothetical, -1 for none
 
 	groups int
 	rows   *vector.Builder // group, inputs, the flag
@@ -84,14 +85,15 @@ const (
 // sortBytes is what sorting takes for each row, in bytes.
 const sortBytes = 36
 
-func newSorted(g physical.Agg, ts []types.Type) (s *sorted, strict bool, err error) {
-	s = &sorted{call: g, ts: ts, flag: -1, gids: vector.Vector{Kind: vector.Int32}, flags: vector.Vector{Kind: vector.Int32}}
+// newSorted returns the state of g. Unless that is an ordered-set aggregate, newInner makes the states for its sorted rows.
+func newSorted(g physical.Agg, ts []types.Type, newInner func(*op.Context) (state, bool, error)) (s *sorted, strict bool, err error) {
+	s = &sorted{call: g, newInner: newInner, ts: ts, flag: -1, gids: vector.Vector{Kind: vector.Int32}, flags: vector.Vector{Kind: vector.Int32}}
 	sig := function.ByID(g.Func)
 	if sig != nil && sig.Kind == function.OrderedSet {
 		strict = sig.Strict
 		s.set, err = newOrderedSet(sig, ts, g.T)
 	} else {
-		s.inner, strict, err = newStateOf(nil, g, ts)
+		s.inner, strict, err = newInner(nil)
 	}
 	if err != nil {
 		return nil, false, err

@@ -154,7 +154,9 @@ func (a *Aggregate) restart() error {
 		return a.renewStates()
 	}
 	if a.table != nil {
+		byRuns := a.table.ByRuns
 		a.table, a.groups = hash.New(a.keyTypes()), 0
+		a.table.ByRuns = byRuns
 		a.table.Watch(a.q.Check)
 	}
 	for _, c := range a.calls {

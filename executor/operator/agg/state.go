@@ -65,6 +65,14 @@ func newState(id function.ID, args []types.Type, result types.Type) (s state, st
 
 func stateOf(name string, arg types.Type, args []types.Type, result types.Type) state {
 	switch name {
+	case "candlestick_agg", "state_agg", "fasti_state_agg", "heartbeat_agg", "hyperloglog", "approx_count_distinct", "lttb":
+		return newAnalytics(name, args, result.ID)
+	case "fasti_nth", "fasti_nth_last":
+		return &nth{isFromLast: name == "fasti_nth_last", kind: vector.KindOf(arg)}
+	case "median":
+		if arg.ID == types.Float8 {
+			return &medians{}
+		}
 	case "counter_agg", "gauge_agg", "time_weight", "fasti_counter_agg", "fasti_gauge_agg", "fasti_time_weight", "stats_agg", "rolling":
 		return newSummaries(name, result.ID)
 	case "count":
@@ -105,6 +113,9 @@ func stateOf(name string, arg types.Type, args []types.Type, result types.Type) 
 	case "histogram":
 		return &histogram{}
 	case "percentile_agg", "rollup":
+		if result.ID.IsAnalytic() {
+			return newAnalytics(name, args, result.ID)
+		}
 		if result.ID.IsSummary() {
 			return newSummaries(name, result.ID)
 		}
@@ -220,6 +231,24 @@ func (c *column) setText(i int, arena []byte) {
 	from := len(c.v.Arena)
 	c.v.Spans[i] = vector.Span{Off: uint32(from), Len: uint32(len(arena) - from)}
 	c.v.Arena, c.own.Arena = arena, arena
+}
+
+// set makes row i the value d, which is not NULL.
+func (c *column) set(i int, d vector.Datum) {
+	switch c.v.Kind {
+	case vector.Bool:
+		c.setBool(i, d.I != 0)
+	case vector.Int32:
+		c.v.I32[i] = int32(d.I)
+	case vector.Int64:
+		c.v.I64[i] = d.I
+	case vector.Float64:
+		c.v.F64[i] = d.F
+	case vector.Word128:
+		c.v.W128[i] = d.W
+	case vector.Bytes:
+		c.setText(i, append(c.arena(), d.S...))
+	}
 }
 
 // copy makes row i the value of row r of v, Flat or Dict.

@@ -2,6 +2,7 @@ package agg
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unsafe"
 
@@ -15,14 +16,19 @@ import (
 // ordered by time. Every frame has its own copy, so they can be far more than the window's rows.
 const maxBufferedBytes = 64 << 20
 
-// summaries holds the states of one of the toolkit's aggregates.
-type summaries[S any, P interface {
+// summaryState is a pointer to the state S.
+type summaryState[S any] interface {
 	*S
 	summary.State
-}] struct {
+}
+
+// summaries holds the states of one of the toolkit's aggregates.
+type summaries[S any, P summaryState[S]] struct {
 	all  []S
 	add  func(s P, args []*vector.Vector, row int) error
 	held int64 // the sum of the states' Bytes
+	// isGrowing says that the results themselves grow with the rows, so that maxSummaryBytes is the limit.
+	isGrowing bool
 }
 
 // newSummaries returns the states of the aggregate that makes summaries of the type result.
@@ -43,7 +49,33 @@ func newSummaries(name string, result types.ID) state {
 	case strings.HasPrefix(name, "fasti_"):
 		return &summaries[summary.Buffer, *summary.Buffer]{add: pointAdder(result, (*summary.Buffer).Add)}
 	}
-	return &summaries[summary.Run, *summary.Run]{add: pointAdder(result, (*summary.Run).Add)}
+	return &pointRuns{summaries: summaries[summary.Run, *summary.Run]{add: pointAdder(result, (*summary.Run).Add)}}
+}
+
+// pointRuns holds the states of an aggregate whose points come in the order of time.
+type pointRuns struct {
+	summaries[summary.Run, *summary.Run]
+}
+
+// updateOne takes rows in ascending order of time. It checks only the first, if the last is finite and all have one method.
+func (s *pointRuns) updateOne(g uint32, args []*vector.Vector, sel []uint16, _ int) error {
+	run, n := &s.all[g], len(args)
+	times, values := stretch(args[n-2].I64, sel), stretch(args[n-1].F64, sel)
+	isUniform := times != nil && summary.IsFinite(times[len(times)-1])
+	if isUniform && n == 3 {
+		methods := stretch(args[0].Spans, sel)
+		isUniform = slices.Equal(methods[1:], methods[:len(methods)-1])
+	}
+	for _, r := range sel {
+		if err := s.add(run, args, int(r)); err != nil {
+			return err
+		}
+		if isUniform {
+			run.AddAll(times[1:], values[1:])
+			break
+		}
+	}
+	return nil
 }
 
 func addStats(s *summary.StatsState, args []*vector.Vector, row int) error {
@@ -77,11 +109,15 @@ func pointAdder[P any](result types.ID, add func(P, summary.Kind, summary.Point)
 		}
 		p := summary.Point{Time: args[0].I64[row], Value: args[1].F64[row]}
 		if !summary.IsFinite(p.Time) {
-			return sqlerr.New(sqlerr.DatetimeFieldOverflow, "a %s cannot contain an infinite time", types.Of(result))
+			return infiniteTime(result)
 		}
 		add(s, k, p)
 		return nil
 	}
+}
+
+func infiniteTime(result types.ID) error {
+	return sqlerr.New(sqlerr.DatetimeFieldOverflow, "a %s cannot contain an infinite time", types.Of(result))
 }
 
 func weightMethod(name []byte) (summary.Kind, error) {
@@ -113,7 +149,10 @@ func (s *summaries[S, P]) each(gids []uint32, args []*vector.Vector, sel []uint1
 		if err := add(state, args, int(r)); err != nil {
 			return err
 		}
-		if s.held += state.Bytes() - before; s.held > maxBufferedBytes {
+		switch s.held += state.Bytes() - before; {
+		case s.held > maxSummaryBytes:
+			return sqlerr.New(sqlerr.ProgramLimitExceeded, "the summaries of an aggregate need more than %d bytes", maxSummaryBytes)
+		case s.held > maxBufferedBytes && !s.isGrowing:
 			return sqlerr.New(sqlerr.ProgramLimitExceeded, "the frames of a window that is not ordered by time have too many rows to summarize").
 				WithHint("Order the window by the aggregate's time argument.")
 		}

@@ -85,6 +85,15 @@ func (b *Build) indexTimes(q *op.Context) error {
 
 // compileAsof compiles the left time and the residual of an ASOF join.
 func (j *Join) compileAsof(n *physical.Join, left, both []types.Type) (err error) {
+	if j.residual, j.tolerance, err = compileResiduals(n, left, both); err == nil {
+		j.time, err = compute.Compile([]expr.Expr{n.LeftTime}, left)
+	}
+	return err
+}
+
+// compileResiduals returns the filters for the conditions of an ASOF join that read only the left columns, and
+// for the others. Each is nil if there are none.
+func compileResiduals(n *physical.Join, left, both []types.Type) (residual, tolerance *compute.Program, err error) {
 	var ofLeft, ofBoth []expr.Expr
 	for _, c := range n.Residual {
 		readsRight := expr.Any(c, func(e expr.Expr) bool {
@@ -98,17 +107,12 @@ func (j *Join) compileAsof(n *physical.Join, left, both []types.Type) (err error
 		}
 	}
 	if len(ofLeft) > 0 {
-		if j.residual, err = compute.CompileFilter(ofLeft, left); err != nil {
-			return err
-		}
+		residual, err = compute.CompileFilter(ofLeft, left)
 	}
-	if len(ofBoth) > 0 {
-		if j.tolerance, err = compute.CompileFilter(ofBoth, both); err != nil {
-			return err
-		}
+	if len(ofBoth) > 0 && err == nil {
+		tolerance, err = compute.CompileFilter(ofBoth, both)
 	}
-	j.time, err = compute.Compile([]expr.Expr{n.LeftTime}, left)
-	return err
+	return residual, tolerance, err
 }
 
 // nearest puts, for each row of a left batch, the place in the Build's list of the

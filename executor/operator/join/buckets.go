@@ -339,6 +339,10 @@ func (p bucketJoins) join(t bucket.Task) (op.Operator, error) {
 	if p.round.left.Count(t) == 0 && !p.build.keepsUnmatched() {
 		return nil, nil
 	}
+	if p.build.level > 0 && CanSearch(p.node) { // a bucket has overflowed again, so one key may have too many rows
+		s, err := NewSearch(p.round.left.Rows(t), func() (op.Operator, error) { return p.build.parts.Rows(t), nil }, &physical.AsofSearch{Join: *p.node})
+		return op.Cut(s, nil), err
+	}
 	build, err := NewBuild(p.build.parts.Rows(t), p.node)
 	if err != nil {
 		return nil, err

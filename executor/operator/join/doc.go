@@ -1,9 +1,11 @@
-// Package join combines the rows of two inputs. It has three operators:
+// Package join combines the rows of two inputs. It has four operators:
 //
 //   - Apply runs the right input again for each left row, for a right side that depends on the
 //     left.
 //   - Merge reads two inputs that are sorted by their keys. It keeps only the right rows of the
 //     current key and the rest of one batch.
+//   - Search is an ASOF join that keeps a chunk of left rows, and streams the right rows near their times
+//     past them. Its memory does not depend on the right side.
 //   - Join handles all other cases, as a hash join or, without keys, as a nested loop.
 //
 // # Hash joins

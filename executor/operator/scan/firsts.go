@@ -34,6 +34,10 @@ type firsts struct {
 	leads *leadTracker
 	time  int     // position of the time column
 	best  []int64 // by key: the earliest time that was given, complemented in a descending scan
+
+	// With a FirstCount, a key enters table only when it has so many rows. Until then, counted has their number.
+	counting *hash.Table
+	counted  []int
 }
 
 func newFirsts(n *physical.Scan) *firsts {
@@ -54,6 +58,7 @@ func (f *firsts) open(q *op.Context) {
 func (f *firsts) close() {
 	f.account.Close()
 	f.table, f.best, f.spent, f.fresh = nil, nil, nil, nil
+	f.counting, f.counted = nil, nil
 	if f.leads != nil {
 		*f.leads = leadTracker{kind: f.leads.kind}
 	}
@@ -159,12 +164,39 @@ func onePerValue[T comparable](sel []uint16, codes []T, last bool) []uint16 {
 	return append(out, run)
 }
 
+// completing counts rows that the scan gives, and returns those with which their keys reach n rows.
+func (f *firsts) completing(rows vector.Rows, n int) ([]uint16, error) {
+	if f.counting == nil {
+		f.counting = hash.NewNumbers(f.types)
+	}
+	if err := f.counting.Map(f.ids, f.keys, rows); err != nil {
+		return nil, err
+	}
+	f.counted, f.one = append(f.counted, make([]int, f.counting.Len()-len(f.counted))...), f.one[:0]
+	for _, r := range rows.Sel {
+		if f.counted[f.ids[r]]++; f.counted[f.ids[r]] == n {
+			f.one = append(f.one, r)
+		}
+	}
+	return f.one, f.account.Set(f.bytes())
+}
+
+func (f *firsts) bytes() int64 {
+	bytes := f.table.Bytes() + 8*int64(cap(f.best)+cap(f.counted))
+	if f.counting != nil {
+		bytes += f.counting.Bytes()
+	}
+	if f.leads != nil {
+		bytes += f.leads.bytes()
+	}
+	return bytes
+}
+
 // give notes the keys of rows that the scan gives, which choose has left.
 func (f *firsts) give(rows vector.Rows) error {
 	if err := f.table.Map(f.ids, f.keys, rows); err != nil {
 		return err
 	}
-	bytes := f.table.Bytes() + 8*int64(cap(f.best))
 	if f.leads != nil {
 		if err := f.leads.note(f.keys[0], f.table.Fresh()); err != nil {
 			return err
@@ -172,9 +204,8 @@ func (f *firsts) give(rows vector.Rows) error {
 		if err := f.leads.listIfStray(f); err != nil {
 			return err
 		}
-		bytes += f.leads.bytes()
 	}
-	return f.account.Set(bytes)
+	return f.account.Set(f.bytes())
 }
 
 // keepBest drops the rows that the last give has seen if another row of their key, in this batch or

@@ -701,11 +701,17 @@ func (s *Scan) choose() (err error) {
 // chooseFirsts notes the keys of the rows in sel, and drops those that cannot be the first of their
 // key. That spares decoding and sorting them where the rows are not sorted.
 func (s *Scan) chooseFirsts(from, to int) error {
-	f := s.firsts
-	if err := f.give(vector.Rows{N: s.out.Len, Sel: s.sel}); err != nil {
+	f, rows, count := s.firsts, vector.Rows{N: s.out.Len, Sel: s.sel}, s.source.node.FirstCount
+	if count > 0 {
+		var err error
+		if rows.Sel, err = f.completing(rows, count); err != nil || len(rows.Sel) == 0 {
+			return s.q.Explain(err)
+		}
+	}
+	if err := f.give(rows); err != nil {
 		return s.q.Explain(err)
 	}
-	if err := f.leads.stopIfComplete(f, s.reader); err != nil {
+	if err := f.leads.stopIfComplete(f, s.reader); err != nil || count > 0 {
 		return s.q.Explain(err)
 	}
 	// One row of each run is left of sorted rows. Another shard may have had a better one, but that is

@@ -47,6 +47,9 @@ func (c *call) overFrames(in *input, f *frame, fromStart bool) (*result, error) 
 		v, err := c.totals.Final(f.lo, f.hi)
 		return c.give(v, nil), err
 	}
+	if c.name == "median" {
+		return c.medians(in, f)
+	}
 	if len(f.lo) == 1 {
 		if c.name == "min" || c.name == "max" {
 			if rows := c.extremes(in, c.ts[0].ID, f.lo[0], f.hi[0]); rows != nil {

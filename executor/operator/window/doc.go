@@ -9,6 +9,7 @@
 //	first_value, nth_value, …     the position of the wanted row, then a gather
 //	count, sum, avg               a difference of running totals (agg.Totals), if that is exact
 //	min, max of numbers, times    a queue of candidates that slides with the frame
+//	median                        a set of the values' ranks that slides with the frame
 //	any aggregate whose frame     one growing state, read once for each peer group
 //	  starts with the partition
 //	any other aggregate           a tree of partial states over blocks of rows; each frame merges

@@ -31,7 +31,7 @@ func (f *far) aggregate() (*result, error) {
 			}
 		}
 	}
-	if from >= to || int(to-from) <= spanPages*l.rows.each || f.n.Fold != nil { // a fold has no states of pages
+	if from >= to || int(to-from) <= spanPages*l.rows.each || f.n.Fold != nil || f.name == "median" { // neither has useful states of pages
 		return f.overSpan(from, max(from, to))
 	}
 	return f.overPages()

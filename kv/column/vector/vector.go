@@ -51,6 +51,7 @@ func LookupKind(id types.ID) (_ Kind, ok bool) {
 	case types.Text, types.Varchar, types.Name, types.Unknown, types.Bytea, types.Numeric, types.Void, types.Record,
 		types.JSON, types.JSONB, types.JSONPath, types.Bpchar, types.Char, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Tid,
 		types.CounterSummary, types.GaugeSummary, types.TimeWeightSummary, types.StatsSummary1D, types.StatsSummary2D,
+		types.Candlestick, types.StateAgg, types.HeartbeatAgg, types.HyperLogLog, types.Timevector, types.UDDSketch,
 		types.Trigger, types.Refcursor, types.PgSnapshot, types.TSVector, types.TSQuery, types.Citext,
 		types.Int4Range, types.Int8Range, types.NumRange, types.TsRange, types.TstzRange, types.DateRange:
 		return Bytes, true

@@ -25,7 +25,7 @@ var builtIn = map[string]string{
 	"timescaledb": "Hypertables, time_bucket() and most of its other functions are built into Fasti.",
 	"uuid-ossp":   "Its functions are built into Fasti.",
 
-	"timescaledb_toolkit": "Of its aggregates, counter_agg(), time_weight(), stats_agg() and percentile_agg() are built into Fasti, with their accessors.",
+	"timescaledb_toolkit": "Of its aggregates, counter_agg(), time_weight(), stats_agg(), percentile_agg(), candlestick_agg(), state_agg(), heartbeat_agg(), hyperloglog() and lttb() are built into Fasti, with their accessors.",
 }
 
 const onlyClasses = "Indexes may use its operator classes, but are not built then. Its functions and operators do not exist."

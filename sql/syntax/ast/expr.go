@@ -157,6 +157,7 @@ type (
 		OrderBy     []OrderItem
 		Filter      Expr
 		WithinGroup bool // OrderBy belongs to WITHIN GROUP
+		IgnoreNulls bool
 		Over        *WindowDef
 		// Words are those that stand between the arguments instead of commas, as in substring(x FROM 2 FOR 3);
 		// of trim the one that says where, of others without commas their name.

@@ -352,6 +352,9 @@ func (p printer) appendCallClauses(dst []byte, f *ast.FuncCall) []byte {
 		dst = p.appendExpr(append(dst, " FILTER (WHERE "...), f.Filter)
 		dst = append(dst, ')')
 	}
+	if f.IgnoreNulls {
+		dst = append(dst, " IGNORE NULLS"...)
+	}
 	if f.Over != nil {
 		dst = append(dst, " OVER "...)
 		if isWindowName(f.Over) {

@@ -167,6 +167,7 @@ func (p *parser) callClauses(node *ast.FuncCall) int32 {
 		height = max(height, p.free().height)
 		p.Expect(lex.RParen)
 	}
+	p.nullTreatment(node)
 	if p.AcceptWord(lex.KwOver) {
 		if p.Is(lex.LParen) {
 			w := &ast.WindowDef{}
@@ -178,6 +179,15 @@ func (p *parser) callClauses(node *ast.FuncCall) int32 {
 		}
 	}
 	return height
+}
+
+// nullTreatment reads IGNORE NULLS or RESPECT NULLS. The standard has them after the arguments' parentheses,
+// and DuckDB within them.
+func (p *parser) nullTreatment(node *ast.FuncCall) {
+	if (p.IsName("ignore") || p.IsName("respect")) && p.WordAhead(1, lex.KwNulls) && !p.WordAhead(2, lex.KwFirst) && !p.WordAhead(2, lex.KwLast) {
+		node.IgnoreNulls = p.Next().Text == "ignore"
+		p.Next()
+	}
 }
 
 // argumentList is what arguments says of them.
@@ -229,6 +239,7 @@ func (p *parser) arguments(node *ast.FuncCall) argumentList {
 			node.OrderBy, h = p.orderItems()
 			list.height = max(list.height, h)
 		}
+		p.nullTreatment(node)
 	}
 	p.Expect(lex.RParen)
 	p.bExpr, p.inSubstring = outer, outerSubstring

@@ -8,6 +8,9 @@
 // The aggregates' states are StatsState, Run, Buffer and Chain. They differ in the order in which
 // they accept their input.
 //
+// Candle, Heartbeats, Distinct and Points are both the results and the states of candlestick_agg,
+// heartbeat_agg, hyperloglog and lttb. Timeline is the result of state_agg, and Observations its state.
+//
 // # Encoding
 //
 // Tables store summaries, so every later release must read this format. A summary starts with the
@@ -20,6 +23,14 @@
 //	Gauge             count; first and last point; second and second-last point; changes; mean of x,
 //	                  mean of y, Sxx, Syy, Sxy
 //	Counter           the same; resets; sum of the values before the resets
+//	Candlestick       ticks; ticks with a volume; open, high, low and close point; volume; turnover
+//	Heartbeat         start and end; list of the start and end of each live period
+//	Text-, IntStates  end; list of a time and a string, which for an integer is IntState
+//	HyperLogLog       precision; list of four-byte entries; string of registers. One of the two is empty.
+//	Timevector        0; list of points
+//
+// A list is a count and so many items, and a string is a length and so many bytes. Package sketch
+// describes the format of a uddsketch.
 //
 // The binary wire form is these bytes, and the text form is their hexadecimal bytea form.
 package summary

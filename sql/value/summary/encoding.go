@@ -3,9 +3,12 @@ package summary
 import (
 	"encoding/binary"
 	"math"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/sketch"
 )
 
 const version = 1
@@ -21,9 +24,15 @@ const (
 	Linear
 	Stats1D
 	Stats2D
+	Candlestick
+	TextStates
+	IntStates
+	Heartbeat
+	HyperLogLog
+	Timevector
 )
 
-// Type returns the SQL type of the summaries of this kind, or types.Invalid for an unknown kind.
+// Type returns the SQL type of a Series or Stats of this kind, or types.Invalid for another kind.
 func (k Kind) Type() types.ID {
 	switch k {
 	case Counter:
@@ -36,8 +45,9 @@ func (k Kind) Type() types.ID {
 		return types.StatsSummary1D
 	case Stats2D:
 		return types.StatsSummary2D
+	default:
+		return types.Invalid
 	}
-	return types.Invalid
 }
 
 // maxCount is where counts stop growing, so that the sum of two cannot overflow. Only a summary
@@ -80,6 +90,71 @@ func (c *coder) points(ps ...*Point) {
 	}
 }
 
+func (c *coder) uint32(v *uint32) {
+	switch {
+	case !c.reading:
+		c.b = binary.LittleEndian.AppendUint32(c.b, *v)
+	case len(c.b) < 4:
+		c.short = true
+	default:
+		*v, c.b = binary.LittleEndian.Uint32(c.b), c.b[4:]
+	}
+}
+
+// text codes a length and so many bytes.
+func (c *coder) text(s *string) {
+	switch n := c.word(uint64(len(*s))); {
+	case !c.reading:
+		c.b = append(c.b, *s...)
+	case n > uint64(len(c.b)):
+		c.short = true
+	default:
+		*s, c.b = string(c.b[:n]), c.b[n:]
+	}
+}
+
+func isText(s string) bool { return utf8.ValidString(s) && !strings.Contains(s, "\x00") }
+
+// list codes a count and so many items. It grows only with the items that it has read, because the count may be wrong.
+func list[T any](c *coder, items *[]T, code func(*T)) {
+	n := c.word(uint64(len(*items)))
+	for i := uint64(0); i < n && !c.short; i++ {
+		if c.reading {
+			*items = append(*items, *new(T))
+		}
+		code(&(*items)[i])
+	}
+}
+
+// expect codes the header of a format that has only one kind.
+func (c *coder) expect(k Kind) {
+	found := k
+	if c.header(&found); found != k {
+		c.short = true
+	}
+}
+
+// appendIf appends what code writes, if the state has any rows.
+func appendIf(hasRows bool, dst []byte, code func(*coder)) []byte {
+	c := coder{b: dst}
+	if hasRows {
+		code(&c)
+	}
+	return c.b
+}
+
+// mergeEncoded passes the summary b to merge. An empty b is the state of no rows.
+func mergeEncoded[S any](b []byte, decode func([]byte) (S, error), merge func(*S)) error {
+	if len(b) == 0 {
+		return nil
+	}
+	s, err := decode(b)
+	if err == nil {
+		merge(&s)
+	}
+	return err
+}
+
 // header codes the version and the kind.
 func (c *coder) header(k *Kind) {
 	switch {
@@ -99,10 +174,26 @@ func invalid() error { return sqlerr.New(sqlerr.InvalidBinaryRepresentation, "in
 
 // Valid reports whether b is the encoding of a summary of the SQL type t.
 func Valid(t types.ID, b []byte) bool {
-	if t == types.StatsSummary1D || t == types.StatsSummary2D {
+	switch t {
+	case types.StatsSummary1D, types.StatsSummary2D:
 		s, err := DecodeStats(b)
 		return err == nil && s.Kind.Type() == t
+	case types.Candlestick:
+		return isDecoded(DecodeCandle(b))
+	case types.StateAgg:
+		return isDecoded(DecodeTimeline(b))
+	case types.HeartbeatAgg:
+		return isDecoded(DecodeHeartbeats(b))
+	case types.HyperLogLog:
+		return isDecoded(DecodeDistinct(b))
+	case types.Timevector:
+		return isDecoded(DecodePoints(b))
+	case types.UDDSketch:
+		return isDecoded(sketch.Decode(b))
+	default:
+		s, err := DecodeSeries(b)
+		return err == nil && s.Kind.Type() == t
 	}
-	s, err := DecodeSeries(b)
-	return err == nil && s.Kind.Type() == t
 }
+
+func isDecoded[S any](_ S, err error) bool { return err == nil }

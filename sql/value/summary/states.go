@@ -44,16 +44,7 @@ func (s *StatsState) AppendState(dst []byte) []byte {
 }
 
 // MergeState adds a state or a summary.
-func (s *StatsState) MergeState(b []byte) error {
-	if len(b) == 0 {
-		return nil
-	}
-	o, err := DecodeStats(b)
-	if err == nil {
-		s.stats.Merge(&o)
-	}
-	return err
-}
+func (s *StatsState) MergeState(b []byte) error { return mergeEncoded(b, DecodeStats, s.stats.Merge) }
 
 // AppendResult implements State.
 func (s *StatsState) AppendResult(dst []byte) ([]byte, error) { return s.AppendState(dst), nil }
@@ -69,10 +60,14 @@ const (
 	noFault fault = iota
 	overlap
 	mixedMethods
+	mixedStates
 )
 
 func faultError(f fault) error {
-	if f == mixedMethods {
+	switch f {
+	case mixedStates:
+		return sqlerr.New(sqlerr.InvalidParameterValue, "cannot combine states that are texts with states that are integers")
+	case mixedMethods:
 		return sqlerr.New(sqlerr.InvalidParameterValue, "cannot combine time weights of different methods")
 	}
 	return sqlerr.New(sqlerr.InvalidParameterValue, "cannot combine summaries whose time ranges overlap").
@@ -167,6 +162,28 @@ func (r *Run) Add(k Kind, p Point) {
 		return
 	}
 	r.merge(Run{kind: k, head: p, tail: p})
+}
+
+// AddAll is Add for further points of a run that is not empty.
+func (r *Run) AddAll(times []int64, values []float64) {
+	s := &r.inner
+	for i := 0; i < len(times); i++ {
+		r.Add(r.kind, Point{times[i], values[i]})
+		if !s.isTimeWeight() {
+			continue
+		}
+		// This is the hot loop of time_weight. It does what Add does, in local variables.
+		area, last, tail, from := s.Area, s.Last, r.tail, i
+		for ; i+1 < len(times) && times[i+1] > tail.Time; i++ {
+			height := last.Value
+			if s.Kind == Linear {
+				height = (height + tail.Value) / 2
+			}
+			area += float64(height * float64(uint64(tail.Time)-uint64(last.Time)))
+			last, tail = tail, Point{times[i+1], values[i+1]}
+		}
+		s.Area, s.Last, s.N, r.tail = area, last, s.N+int64(i-from), tail
+	}
 }
 
 func (r *Run) merge(o Run) {

@@ -1,5 +1,5 @@
 // Package numeric has the kernels of arithmetic, mathematical functions and casts over integers,
-// floats and numerics, and the kernels that estimate percentiles from a sketch (executor/base/sketch).
+// floats and numerics, and the kernels that estimate percentiles from a sketch (sql/value/sketch).
 //
 // Numerics are stored as bytes, each with its own scale. Where all values of a vector have one
 // scale, arithmetic, comparisons, rounding and casts first try a bulk kernel over 64-bit

@@ -3,10 +3,10 @@ package numeric
 import (
 	"math"
 
-	"github.com/dejaq/fasti/executor/base/sketch"
 	"github.com/dejaq/fasti/executor/eval/kernel"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/sketch"
 )
 
 // sketchEntries read what percentile_agg gives. NaN, for no values, is NULL.

@@ -1,0 +1,96 @@
+package bind
+
+import (
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+)
+
+// This file binds median, heartbeat_agg and IGNORE NULLS in terms of other functions.
+
+// rewriteAggregate adapts a bound call of median or heartbeat_agg.
+func (b *Binder) rewriteAggregate(sig *function.Signature, a *logical.Agg, pos int) (err error) {
+	switch {
+	case !sig.Analytic:
+	case sig.Name == "median" && !a.Distinct:
+		a.Func = function.MakeID("percentile_cont", []types.ID{types.Float8, a.T.ID}, false)
+		a.Direct = []expr.Expr{expr.Const{Value: vector.FloatDatum(0.5), T: types.Of(types.Float8)}}
+		a.Order = []physical.SortKey{{Expr: a.Args[0]}}
+	case sig.Name == "heartbeat_agg":
+		// The aggregate adds the duration in UTC. A bucket with a time zone lasts as long as it does in that zone.
+		start, _ := a.Args[1].(expr.Call)
+		if start.Func != "time_bucket(interval,timestamptz,text,timestamptz,interval)" && start.Func != "date_trunc(text,timestamptz,text)" {
+			return nil
+		}
+		var end expr.Expr
+		if end, err = b.call("date_add", []expr.Expr{start, a.Args[2], start.Args[2]}, pos); err == nil {
+			a.Args[2], err = b.call("-", []expr.Expr{end, start}, pos)
+		}
+	}
+	return err
+}
+
+// interpolatedHeartbeats binds the interpolate of a heartbeat_agg. ok is false for that of gap filling.
+func (b *Binder) interpolatedHeartbeats(e *ast.FuncCall, sc *scope) (x expr.Expr, ok bool, err error) {
+	if len(e.Args) != 2 || !b.isSummary(e.Args[0].Expr, sc) {
+		return nil, false, nil
+	}
+	args, names, err := b.callArgs(e, sc)
+	if err == nil {
+		x, err = b.accessor("interpolate", e, args, names)
+	}
+	return x, true, err
+}
+
+// ignoreNulls turns the call of a window function with IGNORE NULLS into that of an aggregate, which skips NULLs
+// anyway. It returns the call's value.
+func (b *Binder) ignoreNulls(name string, c *windowCall, pos int) (expr.Expr, error) {
+	if err := b.RequireLevel(cluster.LevelAnalytics, "IGNORE NULLS"); err != nil {
+		return nil, err
+	}
+	if c.call.Fold != nil {
+		return nil, sqlerr.NotSupported("IGNORE NULLS with an aggregate").At(pos)
+	}
+	args, isFromLast := c.call.Args, name == "last_value" || name == "lag"
+	var n expr.Expr = expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int4)}
+	if len(args) > 1 {
+		n = args[1]
+	}
+	if expr.VolatilityOf(n) == function.Volatile || len(expr.Columns(n)) > 0 {
+		return nil, sqlerr.NotSupported("IGNORE NULLS with a position or offset that depends on the row").At(pos)
+	}
+	if name == "lag" || name == "lead" {
+		if offset, ok := n.(expr.Const); ok && (offset.Value.Null || offset.Value.I == 0) {
+			return c.col.Ref(), nil // it counts no rows
+		} else if ok && offset.Value.I < 0 && offset.Value.I != -1<<31 {
+			offset.Value.I = -offset.Value.I
+			n, isFromLast = offset, !isFromLast
+		}
+		c.frame = rowsBeside(isFromLast)
+	}
+	if c.call.Func, c.call.Args = "fasti_nth(any,int4)", []expr.Expr{args[0], n}; isFromLast {
+		c.call.Func = "fasti_nth_last(any,int4)"
+	}
+	if len(args) == 3 {
+		return expr.Coalesce{Args: []expr.Expr{c.col.Ref(), args[2]}, T: c.call.T}, nil
+	}
+	return c.col.Ref(), nil
+}
+
+// rowsBeside returns the frame of all rows before the current one, or of all behind it.
+func rowsBeside(isBefore bool) *physical.Frame {
+	one := expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}
+	f := &physical.Frame{Mode: physical.RowsFrame}
+	if isBefore {
+		f.Start.Kind, f.End = physical.UnboundedPreceding, physical.FrameBound{Kind: physical.Preceding, Offset: one}
+	} else {
+		f.Start, f.End.Kind = physical.FrameBound{Kind: physical.Following, Offset: one}, physical.UnboundedFollowing
+	}
+	return f
+}
