@@ -83,6 +83,8 @@ func everyCall() []physical.Agg {
 			continue
 		case s.Name == "percentile_agg" || s.Name == "rollup":
 			continue // a sketch depends on the order of a sum; see sql/value/sketch
+		case s.Analytic:
+			continue // see analytics.slt, and TestMedianAndIgnoreNulls in e2e/differential
 		case s.UsesSummaries():
 			continue // see sql/value/summary and TestSummariesMatchPlainSQL in e2e/logictest
 		case s.Name == "histogram":
