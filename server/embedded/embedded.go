@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ type DB struct {
 	// These stay valid after the node has closed.
 	nodeID         int
 	clusterID, rpc string
+	routes         http.Handler
 
 	// running ends when the database stops for any reason, and its cause is that reason.
 	running context.Context
@@ -96,6 +98,7 @@ func (db *DB) run(ctx context.Context, started chan<- struct{}, o node.Options) 
 		return
 	}
 	db.node, db.nodeID, db.clusterID, db.rpc = n, n.ID(), n.ClusterID(), n.RPC()
+	db.routes = n.Handler()
 	close(started)
 
 	<-db.Done()
@@ -150,6 +153,18 @@ func (db *DB) ConnConfig() *pgx.ConnConfig { return db.connConfig.Copy() }
 
 // Connector returns a connector for sql.OpenDB that connects as ConnConfig does.
 func (db *DB) Connector() driver.Connector { return stdlib.GetConnector(*db.ConnConfig()) }
+
+// Handler returns the web console, the health checks, the metrics and the routes for points, as the HTTP port of
+// fasti start has them, with the same logins. It answers 503 once the database has stopped.
+func (db *DB) Handler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if db.Err() != nil {
+			http.Error(w, "the database has stopped", http.StatusServiceUnavailable)
+			return
+		}
+		db.routes.ServeHTTP(w, r)
+	})
+}
 
 // Done returns a channel that is closed when the database stops: after Close, when its disk is full,
 // when its storage fails, or when it has been removed from its cluster. The database then closes its

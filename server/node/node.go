@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -121,6 +122,7 @@ type Node struct {
 	notingRun sync.Mutex
 	files     config.FileLimits
 	turns     *admission.Controller
+	routes    admin.Routes
 	jobs      *background.Registry
 	closers
 
@@ -241,11 +243,10 @@ func (n *Node) start(ctx context.Context) error {
 	n.counters = metrics.NewCounters()
 	exported := prometheus.NewRegistry()
 	n.registerHealthMetrics(exported)
+	n.routes = admin.NewRoutes(withProcessMetrics(exported), n.takesClients, n.troubles, n.httpAccess(),
+		admin.Probe("/caughtupz", n.newCatchUpProbe()), n.newIngest(exported).Register, n.newConsole().Register)
 	if n.http != nil {
-		l := admin.WithConnectionLimit(admin.WithOptionalTLS(n.http, n.tls), n.maxHTTPConnections())
-		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.httpAccess(),
-			admin.Probe("/caughtupz", n.newCatchUpProbe()), n.newIngest(exported).Register, n.newConsole().Register)
-		n.closeHTTPInTime(a)
+		n.closeHTTPInTime(admin.Serve(admin.WithConnectionLimit(admin.WithOptionalTLS(n.http, n.tls), n.maxHTTPConnections()), n.routes))
 	}
 
 	dir, fs, err := n.openDirectory()
@@ -442,6 +443,9 @@ func (n *Node) startRoles(ctx context.Context) error {
 	}
 	return nil
 }
+
+// Handler serves what the node's HTTP port does, also if it has none. It must not be used after Close.
+func (n *Node) Handler() http.Handler { return n.routes.Handler() }
 
 // closeHTTPInTime keeps stalled HTTP clients from delaying Close. The port closes last, so that probes get their answers.
 func (n *Node) closeHTTPInTime(s *admin.Server) {

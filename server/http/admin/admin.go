@@ -38,9 +38,15 @@ func WithOptionalTLS(l net.Listener, config *tls.Config) net.Listener {
 	return optionalTLSListener{l, config}
 }
 
-// Serve answers on l, which it closes, until Close. ready says whether the node
-// serves, and troubles what is wrong with it. routes add further routes.
-func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troubles func() []string, access Access, routes ...func(*http.ServeMux)) *Server {
+// Routes has all routes of a node, for Serve or for another server.
+type Routes struct {
+	mux    *http.ServeMux
+	access Access
+}
+
+// NewRoutes returns the routes of this package, and those that routes add. ready says whether the node
+// serves, and troubles what is wrong with it.
+func NewRoutes(metrics prometheus.Gatherer, ready func() bool, troubles func() []string, access Access, routes ...func(*http.ServeMux)) Routes {
 	mux := http.NewServeMux()
 	for _, add := range routes {
 		add(mux)
@@ -55,6 +61,15 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 	Probe("/readyz", ready)(mux)
 	mux.Handle("GET /metrics", access.metrics(metrics))
 	mux.Handle("GET /debug/pprof/", access.protect(profiles()))
+	return Routes{mux, access}
+}
+
+// Handler returns the routes for a server of the caller's own, which then has to limit its connections.
+func (r Routes) Handler() http.Handler { return r.access.observe(r.mux) }
+
+// Serve answers on l, which it closes, until Close.
+func Serve(l net.Listener, routes Routes) *Server {
+	mux, access := routes.mux, routes.access
 	s := &Server{
 		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaderBytes},
 		done: make(chan error, 1),

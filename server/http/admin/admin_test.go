@@ -23,7 +23,7 @@ func TestServe(t *testing.T) {
 	reg.MustRegister(count)
 	ready := false
 	var troubles []string
-	s := Serve(l, reg, func() bool { return ready }, func() []string { return troubles }, Access{})
+	s := Serve(l, NewRoutes(reg, func() bool { return ready }, func() []string { return troubles }, Access{}))
 
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	get := func(path string) (int, string) {

@@ -27,14 +27,14 @@ func TestConnectionLimit(t *testing.T) {
 		defer limited.mu.Unlock()
 		return len(limited.conns)
 	}
-	s := Serve(limited, prometheus.NewRegistry(), func() bool { return true }, func() []string { return nil }, Access{},
+	s := Serve(limited, NewRoutes(prometheus.NewRegistry(), func() bool { return true }, func() []string { return nil }, Access{},
 		func(mux *http.ServeMux) {
 			mux.HandleFunc("/quick", func(http.ResponseWriter, *http.Request) {})
 			mux.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) {
 				entered <- struct{}{}
 				<-release
 			})
-		})
+		}))
 	dial := func() net.Conn {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		require.NoError(t, err)

@@ -16,14 +16,17 @@ const tlsHandshake = 0x16
 // connKey is the context key of a request's net.Conn.
 type connKey struct{}
 
-// IsEncrypted reports whether a request to a Server came over TLS.
+// IsEncrypted reports whether a request came over TLS.
 func IsEncrypted(r *http.Request) bool {
 	c, ok := r.Context().Value(connKey{}).(*optionalTLSConn)
-	return ok && c.encrypted.Load() != nil
+	return r.TLS != nil || ok && c.encrypted.Load() != nil
 }
 
-// CertificatesOf returns the chain that the client of a request to a Server has shown, which nobody has verified.
+// CertificatesOf returns the chain that the client of a request has shown, which nobody has verified.
 func CertificatesOf(r *http.Request) []*x509.Certificate {
+	if r.TLS != nil {
+		return r.TLS.PeerCertificates
+	}
 	if c, ok := r.Context().Value(connKey{}).(*optionalTLSConn); ok && c.encrypted.Load() != nil {
 		return c.encrypted.Load().ConnectionState().PeerCertificates
 	}

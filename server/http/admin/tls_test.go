@@ -19,9 +19,9 @@ func TestOptionalTLS(t *testing.T) {
 	defer lender.Close()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := Serve(WithOptionalTLS(l, lender.TLS), prometheus.NewRegistry(), nil, nil, Access{}, func(mux *http.ServeMux) {
+	s := Serve(WithOptionalTLS(l, lender.TLS), NewRoutes(prometheus.NewRegistry(), nil, nil, Access{}, func(mux *http.ServeMux) {
 		mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { _, _ = fmt.Fprint(w, IsEncrypted(r)) })
-	})
+	}))
 	for _, scheme := range []string{"http", "https", "https", "http"} {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, scheme+"://"+l.Addr().String(), http.NoBody)
 		require.NoError(t, err)
