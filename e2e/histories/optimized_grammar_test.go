@@ -128,6 +128,7 @@ var workloads = withSeriesWorkloads(map[string][]string{
 	"shared_plans":           {`SELECT count(*) FROM jobs JOIN marks USING (id)`},
 	"pushdown":               {`SELECT host, avg(v) FROM meter GROUP BY host`},
 	"forwarding":             {`!INSERT INTO seen VALUES (<number>, 1) ON CONFLICT (id) DO UPDATE SET n = 1 RETURNING *`},
+	"follower_reads":         {`!SELECT count(*) FROM jobs JOIN marks USING (id) WHERE id < <number>`},
 	"late_locks":             {`!UPDATE marks SET n = n WHERE id = <number> RETURNING n`},
 	"locks_as_read":          {`UPDATE jobs SET n = n + 1 WHERE id = <number> RETURNING n`},
 	"recent_snapshots":       {`SELECT n FROM jobs WHERE id = <number>`},
@@ -144,4 +145,4 @@ var unreached = map[string]string{
 }
 
 // onlyInClusters lists the optimizations that a single node never needs.
-var onlyInClusters = []string{"pushdown", "forwarding", "provisional_statements", "late_confirmation", "quick_descriptions"}
+var onlyInClusters = []string{"pushdown", "forwarding", "follower_reads", "provisional_statements", "late_confirmation", "quick_descriptions"}

@@ -67,6 +67,7 @@ const (
 	SharedPlans
 	Pushdown
 	Forwarding
+	FollowerReads
 	LateLocks
 	LocksAsRead
 	RecentSnapshots
@@ -149,6 +150,7 @@ var list = [count]Entry{
 	SharedPlans:           {"shared_plans", Statement, "Reuses the plan of a text that comes again, also in another session."},
 	Pushdown:              {"pushdown", Statement, "Runs parts of a query on the nodes that hold its rows."},
 	Forwarding:            {"forwarding", Statement, "Runs a short statement on the node that leads its rows."},
+	FollowerReads:         {"follower_reads", Statement, "Lets a query read from the replicas on its own node, although others lead them."},
 	LateLocks:             {"late_locks", Statement, "Lets an autocommit statement lock its rows and check its keys at the commit."},
 	LocksAsRead:           {"locks_as_read", Statement, "Locks a single row in the request that reads it."},
 	RecentSnapshots:       {"recent_snapshots", Statement, "Lets an autocommit statement read below the commits that still wait for the disk."},

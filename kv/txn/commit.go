@@ -92,6 +92,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	}
 	if len(parts) > 0 {
 		admission.StepAside(ctx) // most of what follows is a wait for the log
+		t.countAppends()
 	}
 	held, err := t.RowLocks.held(publish != nil)
 	switch {
@@ -259,6 +260,9 @@ func (cm *Committer) write(p participant, attempt schema.Timestamp) replica.Writ
 	w := replica.Write{
 		Txn: t.id, ReadTS: t.Snapshot.readTS, AttemptTS: attempt, Staged: p.staged, WriteSet: p.rest, Tables: cm.versions(),
 		Session: t.Session, LockTimeout: t.Timeout, Again: t.CallerRetries,
+	}
+	if t.guest != nil {
+		w.Client = t.guest.origin
 	}
 	for _, l := range t.RowLocks.groups {
 		if l.group == p.list.Group {

@@ -281,6 +281,7 @@ type DB struct {
 	states   stateKeeper
 	// destinations lets leases predict where their rows go.
 	destinations destinations
+	streams      streams
 	lookahead    lookahead.Predictor
 
 	exports  exports
@@ -419,6 +420,11 @@ func (db *DB) stampForReader(ctx context.Context, n int) (s readerStamp, err err
 	} else if s.first, s.rev, s.vouched, err = oracle.NowVouched(ctx, n); err == nil {
 		db.noteFresh(s.first)
 	}
+	return db.completeStamp(ctx, s, err)
+}
+
+// completeStamp takes the oracle's answer, and adds the view.
+func (db *DB) completeStamp(ctx context.Context, s readerStamp, err error) (readerStamp, error) {
 	if err != nil {
 		return s, txnerr.FromGroup(err)
 	}

@@ -40,6 +40,8 @@
 // of the shards, the catalog and the table locks have reached that revision. It therefore sees all
 // DDL that any node has acknowledged.
 //
+// A query may read the followers on its own node instead (query.go).
+//
 // A provisional statement begins without a timestamp, and checks afterwards that its metadata and its
 // leader were current (provisional.go). A node may forward any statement to that leader (forward.go), and
 // lend it an open transaction for that (loan.go).
@@ -52,7 +54,8 @@
 //
 // Shards are created on demand. When a shard reaches the table's row limit, it is closed and a
 // shard with the next overflow number (ShardID.Sequence) takes the new rows. Rows whose time is
-// NULL go to the shard of schema.NullPartition. If the table has no partition columns, each
+// NULL go to the shard of schema.NullPartition. A table without unique keys may have several open
+// shards in a slice (shards_senders.go). If the table has no partition columns, each
 // transaction picks one partition and puts all its rows there.
 //
 // # Checking primary keys

@@ -58,6 +58,24 @@ package txn
 // confirmed leader of any participant therefore has either the prepare record or the resolved
 // versions.
 //
+// # Reading from a follower
+//
+// A follower asks its leader for a mark at R (replica.Group.MarkFor). The leader passes the barrier for all tables, and
+// answers with the index that it has applied then. Every version with C ≤ R is in the log up to that index, and all
+// replicas apply the same log. So a follower that has applied the index has what the leader's reader would have seen.
+// That stays true for ever, and serves every reader at or below R.
+//
+// Step 2 needs a majority that has had the leader's term after R was reserved. If the request brings R, the follower's
+// witness in it is from before that, and does not count. With three voters the leader goes on without step 2, and the
+// follower checks that it still has the term when the answer arrives. With five, the leader takes step 2 as usual.
+//
+// Two things change a group without a commit timestamp:
+//
+//   - A move installs shards before the metadata shows them in the group. So a mark holds only for the placement that
+//     the follower's node knew before it asked, and a statement with a later one asks again.
+//   - A follower may apply the drop of a table, an index or a shard before its node's catalog shows that. So after
+//     each such entry, the next reader takes a timestamp before it trusts the catalog (site.learnOfDrops).
+//
 // # Why a reader knows every shard
 //
 // A reader prunes shards with its in-memory copy of the metadata, which can lag behind etcd. To

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,9 @@ var (
 type Job struct {
 	// Group is the one whose leader runs the job. The system group stands for that of the small tables.
 	Group schema.GroupID
-	Data  []byte
+	// Follower, unless 0, runs the job instead of that leader. The job must be an autocommit query; see DB.FollowerFor.
+	Follower schema.NodeID
+	Data     []byte
 	// Txn is the transaction that the statement belongs to, which MayLend. It is nil for autocommit.
 	Txn *Txn
 	// MayWrite is false for a job that is certain to write and lock nothing.
@@ -138,6 +141,8 @@ type forwarding struct {
 func (db *DB) Forward(ctx context.Context, job *Job) ([]byte, error) {
 	group := db.leader(job.Group)
 	node, err := group.Leader(ctx)
+	// The watch below gives a follower up as soon as it looks, because that node does not lead. So a silent one costs little time.
+	node = cmp.Or(job.Follower, node)
 	// This node may be its own guest, but would end a lent transaction twice.
 	if err != nil || node == db.opts.Node && job.Txn != nil {
 		return nil, ErrNotForwarded
@@ -191,7 +196,7 @@ func (f *forwarding) exchange(ctx, streaming context.Context, request []byte) ([
 		return nil, err
 	}
 	defer stream.Close()
-	if f.job.IsLikelyRead && f.job.Txn == nil {
+	if f.job.IsLikelyRead && f.job.Txn == nil && f.job.Follower == 0 {
 		// Any leader but the manager leaves the check of its metadata to this node, and the oracle can answer meanwhile.
 		if manager, err := f.db.leader(schema.SystemGroup).Leader(ctx); err == nil && manager != f.node {
 			f.stamp, _ = f.db.stampForReader(ctx, 1) // confirmBasis tries again

@@ -63,7 +63,7 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 	if err == nil {
 		err = w.insert(ctx, b.Cols, rows, ids)
 	}
-	w.inserting, w.unseen = false, false
+	w.inserting, w.unseen, w.inserted = false, false, w.inserted+int64(len(rows))
 	if err == nil {
 		err = t.checkRoom() // only now are the groups of the rows and their index entries known
 	}

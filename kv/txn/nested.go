@@ -18,6 +18,7 @@ type Suspended struct {
 	readTS, present schema.Timestamp
 	moment, changes uint64
 	barriers        localscan.Barriers
+	query           *Query
 	seen            []writebuf.Position // by buffer
 	arbiters        map[schema.TableID]map[schema.TableID]bool
 	firstChange     int
@@ -62,7 +63,7 @@ func (t *Txn) Suspend(changesRows bool) Suspended {
 	s := Suspended{
 		readTS: t.Snapshot.readTS, present: t.Snapshot.present, moment: t.Snapshot.moment, changes: t.Snapshot.changes, barriers: t.Snapshot.barriers,
 		seen: make([]writebuf.Position, len(t.buffered.Buffers)), firstChange: t.nesting.firstChange, changesRows: changesRows,
-		statement: t.nesting.statement, locks: t.RowLocks.statement,
+		statement: t.nesting.statement, locks: t.RowLocks.statement, query: t.Snapshot.query,
 	}
 	if t.isolation == ReadCommitted {
 		t.Snapshot.barriers = nil // Statement would clear the map
@@ -92,7 +93,7 @@ func (t *Txn) Resume(s *Suspended) {
 	if s.changesRows {
 		t.nesting.writers--
 	}
-	t.nesting.firstChange, t.nesting.statement, t.RowLocks.statement = s.firstChange, s.statement, s.locks
+	t.nesting.firstChange, t.nesting.statement, t.RowLocks.statement, t.Snapshot.query = s.firstChange, s.statement, s.locks, s.query
 	if s.readTS != 0 { // else the inner statement has taken the transaction's first snapshot
 		t.Snapshot.readTS, t.Snapshot.present, t.Snapshot.moment, t.Snapshot.changes, t.Snapshot.barriers = s.readTS, s.present, s.moment, s.changes, s.barriers
 	}

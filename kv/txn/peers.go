@@ -62,6 +62,8 @@ type peerState struct {
 	answered atomic.Pointer[time.Time]
 	// freshTerms maps a group to the term in which this leader has taken a timestamp; see site.Verify.
 	freshTerms sync.Map
+	// knownDrops is a value of replica.Host.Drops after which this node has taken a timestamp.
+	knownDrops atomic.Uint64
 	// coordinators is the last result of noteCoordinators.
 	coordinators atomic.Pointer[live.View]
 

@@ -55,13 +55,16 @@ func (t *Txn) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*v
 // that do not exist.
 func (w *table) resolve(ctx context.Context, targets []*target) error {
 	var ids []schema.ShardID
+	var ownGroup schema.GroupID
 	view := w.t.db.opts.Cluster.View()
 	for _, tg := range targets {
 		id := tg.FirstShard(w.tbl.Storage())
 		if have := view.Slice(w.tbl.Storage(), tg.Start, tg.Partition); len(have) > 0 {
-			if id = have[len(have)-1].ID; id.Tier != tg.Tier {
+			var createIn schema.GroupID
+			if id, createIn = w.shardForRows(view, have); id.Tier != tg.Tier {
 				return errMoved // a merge that had given up has switched after all
 			}
+			ownGroup = max(ownGroup, createIn)
 		}
 		ids = append(ids, id)
 	}
@@ -76,8 +79,8 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 	}
 	// A transaction in one group commits in one phase, so a new run starts in that group. In a cluster
 	// this holds only for the table's first rows: a load in time order would otherwise stay on one node.
-	beside := schema.GroupID(0)
-	if len(w.t.buffered.Buffers) == 1 && (!w.directed || !view.Spread()) {
+	beside := ownGroup
+	if beside == 0 && len(w.t.buffered.Buffers) == 1 && (!w.directed || !view.Spread()) {
 		beside = w.t.buffered.Buffers[0].Group.ID()
 	}
 	shards, err := w.t.db.openShards(ctx, w.tbl, ids, beside)

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -183,7 +184,7 @@ func (sn *Snapshot) committedChanges(ctx context.Context, q *changeQuery) (set C
 	}
 	sets := make([]ChangeSet, len(groups))
 	err = route.ForEach(ctx, t.db.router.Groups(groups), func(ctx context.Context, i int) error {
-		return t.db.sites.AtLeader(ctx, groups[i], methodChanges, func(g *replica.Group) (err error) {
+		return t.db.sites.AtReplica(ctx, groups[i], &q.point, methodChanges, func(g *replica.Group) (err error) {
 			sets[i], err = t.db.changesHere(ctx, g, q)
 			return err
 		}, q.write, func(r *wire.Reader) { sets[i] = readChangeSet(r) })
@@ -208,12 +209,12 @@ func (c *ChangeSet) addGroup(g *replica.Group, view *cluster.View, q *changeQuer
 	}
 }
 
-// changesHere answers a query at the leader of a group, in a cluster.
+// changesHere answers a query at a replica of a group, in a cluster.
 func (db *DB) changesHere(ctx context.Context, g *replica.Group, q *changeQuery) (set ChangeSet, err error) {
 	mark := db.opts.Data.Mark()
 	view, err := db.awaitViews(ctx, q.point.Rev)
 	if err == nil {
-		_, err = g.TableBarrier(ctx, q.point.Present, q.point.Storage)
+		err = remotescan.Barrier(ctx, g, &q.point)
 	}
 	if err != nil {
 		return set, err

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -60,7 +61,7 @@ type rowQuery struct {
 
 func (q *rowQuery) ask(ctx context.Context, t *Txn, id schema.GroupID) (found read.RowChanges, err error) {
 	if t.db.shared() {
-		err = t.db.sites.AtLeader(ctx, id, methodChangedRows, func(g *replica.Group) (err error) {
+		err = t.db.sites.AtReplica(ctx, id, &q.point, methodChangedRows, func(g *replica.Group) (err error) {
 			found, err = q.answerAtSite(ctx, t.db, g)
 			return err
 		}, q.write, func(r *wire.Reader) { found = read.DecodeRowChanges(r, len(q.columns)) })
@@ -76,12 +77,12 @@ func (q *rowQuery) ask(ctx context.Context, t *Txn, id schema.GroupID) (found re
 	return found, cmp.Or(err, t.Snapshot.remembered(q.point.Storage))
 }
 
-// answerAtSite answers the query at the leader of a group, in a cluster.
+// answerAtSite answers the query at a replica of a group, in a cluster.
 func (q *rowQuery) answerAtSite(ctx context.Context, db *DB, g *replica.Group) (read.RowChanges, error) {
 	mark := db.opts.Data.Mark()
 	view, err := db.awaitViews(ctx, q.point.Rev)
 	if err == nil {
-		_, err = g.TableBarrier(ctx, q.point.Present, q.point.Storage)
+		err = remotescan.Barrier(ctx, g, &q.point)
 	}
 	if err != nil {
 		return read.RowChanges{}, err

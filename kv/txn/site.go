@@ -70,21 +70,14 @@ func (s site) VerifyGroup(ctx context.Context, p read.Point, mark store.Mark, g 
 // of, is complete. mark is from before the read barriers.
 //
 // Rows can be missing for three reasons: the replica was removed, old versions were collected, or
-// the table or index was dropped. A leader proposes a drop only after its catalog shows it. A new
-// leader learns of its predecessors' drops by taking a timestamp of its own. So the catalog, read
+// the table or index was dropped. A leader proposes a drop only after its catalog shows it. Any other
+// replica learns of that by taking a timestamp (learnOfDrops). So the catalog, read
 // after the rows, tells whether a drop may have come first.
 func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups []*replica.Group) error {
 	db := s.db
 	for _, g := range groups {
-		term := g.Serving()
-		if term == 0 {
-			return txnerr.FromGroup(replica.ErrNotLeader)
-		}
-		if fresh, _ := db.peers.freshTerms.Load(g.ID()); fresh != term {
-			if _, _, err := db.stamp(ctx, 1); err != nil {
-				return err
-			}
-			db.peers.freshTerms.Store(g.ID(), term)
+		if err := s.learnOfDrops(ctx, p, g); err != nil {
+			return err
 		}
 		switch {
 		case p.Present < g.Horizon() && (!p.HoldsTables || g.IsCollected(p.Storage, p.Present)):
@@ -112,4 +105,27 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 		return ErrTableGone
 	}
 	return nil
+}
+
+// learnOfDrops takes a timestamp if a replica may have applied a drop that another node has proposed, and that this
+// node's catalog does not show yet. It fails if the replica is neither the leader nor complete for the point.
+func (s site) learnOfDrops(ctx context.Context, p read.Point, g *replica.Group) (err error) {
+	db := s.db
+	if term := g.Serving(); term != 0 {
+		if fresh, _ := db.peers.freshTerms.Load(g.ID()); fresh != term {
+			if _, _, err = db.stamp(ctx, 1); err == nil {
+				db.peers.freshTerms.Store(g.ID(), term)
+			}
+		}
+		return err
+	}
+	if !g.IsComplete(p.Present, p.Placement) {
+		return txnerr.FromGroup(replica.ErrNotLeader)
+	}
+	if drops := db.opts.Host.Drops(); drops != db.peers.knownDrops.Load() {
+		if _, _, err = db.stamp(ctx, 1); err == nil {
+			db.peers.knownDrops.Store(drops)
+		}
+	}
+	return err
 }

@@ -37,6 +37,8 @@ type Snapshot struct {
 	// while view has the PlacementRev vouchedFor.
 	vouched    *replica.Vouched
 	vouchedFor int64
+	// query is nil unless the statement may read from followers. nextQuery is the same for the next statement.
+	query, nextQuery *Query
 	// past is set by ReadAt.
 	past bool
 	// pastChecked maps a storage ID to the TableShardsRev at which checkPastOfAllGroups has passed.
@@ -87,13 +89,13 @@ func (sn *Snapshot) take(ctx context.Context, reliance *Reliance) (schema.Timest
 	// The hold comes before the timestamp, so that no version is collected between the two.
 	db.readers.enter(t)
 	coordinators := db.peers.coordinators.Load()
-	placement := db.opts.Cluster.View().PlacementRev()
-	s, err := reliance.stamp(ctx, db, 1+spare)
+	before := db.opts.Cluster.View()
+	s, err := sn.stampForStatement(ctx, reliance, 1+spare, before)
 	if err != nil {
 		return 0, nil, err
 	}
 	ts, rev, view := s.first, s.rev, s.view
-	sn.vouched, sn.vouchedFor = s.vouched, placement
+	sn.vouched, sn.vouchedFor = s.vouched, before.PlacementRev()
 	db.readers.read(t, ts)
 	if spare > 0 {
 		t.stamped, t.lastStamp, t.spareIDs = time.Now(), ts, spare

@@ -86,7 +86,7 @@ func (s statement) Point(storage schema.TableID) read.Point {
 	return read.Point{
 		Txn: t.id, At: t.Snapshot.readTS, Present: t.Snapshot.present, Rev: max(rev, placement), Placement: placement, Storage: storage,
 		Locked: t.guarded || t.locks.Has(storage, tablelock.RowShare) || t.locks.Has(storage, tablelock.AccessShare), Past: t.Snapshot.past, Vouched: s.vouched(),
-		HoldsTables: t.Snapshot.scope != nil,
+		HoldsTables: t.Snapshot.scope != nil, UsesFollowers: t.Snapshot.usesFollowers(),
 	}
 }
 

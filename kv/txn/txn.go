@@ -151,6 +151,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		l.Seen = l.End()
 	}
 	t.nesting.beginStatement()
+	t.Snapshot.query, t.Snapshot.nextQuery = t.Snapshot.nextQuery, nil
 	t.RowLocks.byKey = keyLocker{}
 	t.RowLocks.beginStatement()
 	for _, w := range t.tables {
@@ -253,6 +254,8 @@ type table struct {
 	undone bool
 	// inserting: the rows being stored are new to the table, not moved in it.
 	inserting bool
+	// inserted counts the rows that were given to Insert.
+	inserted int64
 	// unseen: nobody looks whether their keys are taken before Commit does.
 	unseen bool
 	// uncheckedRows are the loaded rows whose keys noteUnchecked has let pass.

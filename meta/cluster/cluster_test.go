@@ -615,7 +615,8 @@ func TestLiveRunJoinsRegularTables(t *testing.T) {
 	require.True(t, staysHome(types.Timestamp, 1, now-100, now-100))
 	require.True(t, staysHome(types.Timestamp, 1, now+10, now+10))
 	require.True(t, staysHome(types.Int8, 1, postgresEpochUs+now, postgresEpochUs+now))
-	require.False(t, staysHome(types.Timestamp, 1, now-100, now-110))
+	require.True(t, staysHome(types.Timestamp, 1, now-100, now-110), "the previous run")
+	require.False(t, staysHome(types.Timestamp, 1, now-100, now-1070))
 	require.False(t, staysHome(types.Timestamp, 1, now+20, now+20))
 	require.False(t, staysHome(types.Timestamp, 4, now, now))
 }

@@ -21,7 +21,7 @@ import (
 //
 // beside is the group whose rows are written with those of the new shards, 0 for none or
 // several: a new run of a table with a time column and one partition begins there, unless more than one is
-// wanted, which many groups carry better.
+// wanted, which many groups carry better. So does an overflow shard of such a table, if it has no primary key.
 //
 // It returns ErrNoTable when the table has been dropped, ErrLayout when its layout
 // is no longer t's, ErrDropping, ErrInvalidShard, ErrNoGroup, etcd.ErrNotManager or etcd.ErrUnavailable.
@@ -182,7 +182,7 @@ func planRuns(v *View, t *schema.Table, want []schema.ShardID, beside schema.Gro
 	spread := newSpreader(v, t)
 	together := followsKeys(v, t)
 	if together {
-		if group := ts.keyGroup(t); group != 0 && v.takesShards(v.Group(group)) && v.BlockingNode(group, 0) == 0 {
+		if group := ts.keyGroup(t); group != 0 && v.TakesShards(v.Group(group)) && v.BlockingNode(group, 0) == 0 {
 			beside = group
 		}
 	}
@@ -259,6 +259,9 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 		if !ok {
 			return 0, fmt.Errorf("shard %+v: %w: the sequence before it does not exist", id, ErrInvalidShard)
 		}
+		if beside != 0 && v.TakesShards(v.Group(beside)) && len(t.Key) == 0 {
+			return beside, nil
+		}
 		if spread != nil {
 			return spread.overflow(e, p, prev.Group)
 		}
@@ -274,7 +277,7 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 	}
 	var err error
 	switch g := v.Group(beside); {
-	case beside != 0 && v.takesShards(g):
+	case beside != 0 && v.TakesShards(g):
 	case startsAtHome(t, id, now) && v.isHomeUsable():
 		beside = HomeGroup(v.groups)
 	case spread != nil:
@@ -301,23 +304,29 @@ func startsAtHome(t *schema.Table, id schema.ShardID, now time.Time) bool {
 // isHomeUsable reports whether the HomeGroup can take new shards, or is no worse than any other group.
 func (v *View) isHomeUsable() bool {
 	home := v.Group(HomeGroup(v.groups))
-	return home != nil && home.State == GroupOpen && (!v.Spread() || v.takesShards(home) && v.FullNode(home.ID) == 0)
+	return home != nil && home.State == GroupOpen && (!v.Spread() || v.TakesShards(home) && v.FullNode(home.ID) == 0)
 }
 
 // isCurrent reports whether a shard is in the run that takes the current rows of a table with one partition. Such
 // rows are often written together with those of regular tables. The run of the next slice counts too, because
-// a client whose clock is ahead creates it early.
+// a client whose clock is ahead creates it early. So does the previous run, where live writes would have left it too. A
+// query for the last hours then needs only one group, also after its rows were loaded in bulk.
 func isCurrent(t *schema.Table, id schema.ShardID, now time.Time) bool {
 	if !t.Sliced() || t.Partitions != 1 || !id.HasTimedRows() {
 		return false
 	}
-	us := now.UnixMicro()
+	current := schema.ShardID{Start: SliceAt(t, now)}
+	run := runOf(t, id)
+	return run == runOf(t, current) || run == runOf(t, current)-1 || run == runOf(t, schema.ShardID{Start: t.ShardEnd(current)})
+}
+
+// SliceAt returns the start of a table's slice for an instant.
+func SliceAt(t *schema.Table, at time.Time) int64 {
+	us := at.UnixMicro()
 	if t.TimeUnit == 0 { // integer times count from the Unix epoch
 		us -= postgresEpochUs
 	}
-	current := schema.ShardID{Start: t.SliceStart(us)}
-	run := runOf(t, id)
-	return run == runOf(t, current) || run == runOf(t, schema.ShardID{Start: t.ShardEnd(current)})
+	return t.SliceStart(us)
 }
 
 // homes returns the group of each partition's first sequence in the run.

@@ -53,6 +53,14 @@ const (
 	// LevelBackupMarkers lets a node ask others whether they see a directory for backups. An earlier release lacks the call.
 	LevelBackupMarkers = 16
 
+	// LevelFollowerReads lets a follower ask its leader how far it must catch up for a read. An earlier release lacks that request.
+	LevelFollowerReads = 17
+	// LevelClientLoads adds the queues for cores and the nodes of clients to the manager's surveys. An earlier release would refuse them.
+	LevelClientLoads = 17
+	// LevelConcurrentMoves lets several moves copy at once. An earlier release would end one export when the next begins.
+	LevelConcurrentMoves = 17
+	// LevelSenderShards lets a node choose the group of an overflow shard. An earlier release would choose another.
+	LevelSenderShards = 17
 	// LevelRowSizes lets a write state the size of its row. An earlier release would count that row twice.
 	LevelRowSizes = 17
 	// LevelAnalytics brings median, IGNORE NULLS and the types that are types.ID.IsAnalytic. An earlier release lacks them.

@@ -30,7 +30,7 @@ func (c *Cluster) BeginMove(ctx context.Context, m *Move) error {
 			return nil, nil
 		case len(v.moves) >= MaxMoves:
 			return nil, fmt.Errorf("%w: %d moves are unfinished", ErrCannotMove, len(v.moves))
-		case m.From == m.To || !v.takesShards(v.Group(m.To)):
+		case m.From == m.To || !v.TakesShards(v.Group(m.To)):
 			return nil, fmt.Errorf("%w: group %d does not take them", ErrCannotMove, m.To)
 		case slices.ContainsFunc(m.Shards, v.IsCopied):
 			return nil, fmt.Errorf("%w: their last move is unfinished", ErrCannotMove)

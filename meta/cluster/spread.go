@@ -94,8 +94,8 @@ func (v *View) Up(id schema.NodeID) bool {
 	return n != nil && !n.Down && n.State != NodeDead
 }
 
-// takesShards reports whether a group exists, is open, and has not lost its majority.
-func (v *View) takesShards(g *Group) bool {
+// TakesShards reports whether a group exists, is open, and has not lost its majority.
+func (v *View) TakesShards(g *Group) bool {
 	return g != nil && g.State == GroupOpen && g.HasMajority(v.Up)
 }
 
@@ -327,7 +327,7 @@ func overlap(v *View, g, full *Group) int {
 func (s *spreader) overflow(e *runEdit, p placement, full schema.GroupID) (schema.GroupID, error) {
 	v := s.view
 	if peer, ok := e.find(func(x *schema.Shard) bool { return x.ID.Partition == p.partition && x.ID.Sequence == p.sequence }); ok {
-		if g := v.Group(peer.Group); v.takesShards(g) && v.FullNode(g.ID) == 0 && overlap(v, g, v.Group(full)) < sharesLeader {
+		if g := v.Group(peer.Group); v.TakesShards(g) && v.FullNode(g.ID) == 0 && overlap(v, g, v.Group(full)) < sharesLeader {
 			return g.ID, nil
 		}
 	}

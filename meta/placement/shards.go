@@ -7,13 +7,13 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file decides which shards move to other groups. Queries and writes run at the leaders, so it
+// This file decides which shards move to other groups. Writes and large scans run at the leaders, so it
 // evens out what the nodes lead. Handing whole groups over is cheaper, and Next has done that before.
 
 // Measure is something that the nodes should lead equal shares of.
 type Measure int
 
-// Writes is a rate per second. It makes only a node whose cores are full shed shards.
+// Writes is a rate per second. It makes only a node that is short of room shed shards.
 const (
 	Bytes Measure = iota
 	Rows
@@ -42,8 +42,8 @@ type WeighedGroup struct {
 	Weight Weight
 	// TakesShards means that the group may be the target of a move.
 	TakesShards bool
-	// HasSpareCores means that the leader could take more writes.
-	HasSpareCores bool
+	// Load is that of the leader.
+	Load NodeLoad
 }
 
 // Bundle is a set of shards in one group that move together or not at all.
@@ -53,6 +53,8 @@ type Bundle struct {
 	// JointWrites is the rate of transactions that also write other tables of the group. After a move
 	// they commit in two phases, which costs each of the two leaders about one more write.
 	JointWrites float64
+	// Client is the node that sends most of its writes, or 0 if none does.
+	Client schema.NodeID
 }
 
 // shifted returns the weight that the bundle's move takes from its source, and adds to its target.
@@ -76,15 +78,15 @@ type shares struct {
 	led  map[schema.NodeID]Weight
 	mean Weight
 	// crumbs adds up, for each node and measure, the bundles that are crumbs in that measure.
-	crumbs        map[schema.NodeID]Weight
-	hasSpareCores map[schema.NodeID]bool
+	crumbs   map[schema.NodeID]Weight
+	pressure map[schema.NodeID]float64
 }
 
 func newShares(groups []WeighedGroup) *shares {
-	s := &shares{led: map[schema.NodeID]Weight{}, crumbs: map[schema.NodeID]Weight{}, hasSpareCores: map[schema.NodeID]bool{}}
+	s := &shares{led: map[schema.NodeID]Weight{}, crumbs: map[schema.NodeID]Weight{}, pressure: map[schema.NodeID]float64{}}
 	for _, g := range groups {
 		s.led[g.Leader], s.mean = s.led[g.Leader].Plus(g.Weight), s.mean.Plus(g.Weight)
-		s.hasSpareCores[g.Leader] = g.HasSpareCores
+		s.pressure[g.Leader] = g.Load.Pressure()
 	}
 	for m := range s.mean {
 		s.mean[m] /= float64(len(s.led))
@@ -95,7 +97,7 @@ func newShares(groups []WeighedGroup) *shares {
 // suffersFrom reports whether leading much of a measure is a reason for a node to shed shards. A table that leaves
 // the manager pays a round trip for each timestamp, so writes stay wherever there are cores to spare.
 func (s *shares) suffersFrom(node schema.NodeID, m Measure) bool {
-	return m != Writes || !s.hasSpareCores[node]
+	return m != Writes || s.pressure[node] >= 1
 }
 
 // relative makes the values of different measures comparable.
@@ -108,6 +110,9 @@ func (s *shares) tolerance(m Measure) float64 { return max(s.mean[m]/10, negligi
 
 // isCrumb reports whether a value is too small to matter by itself.
 func (s *shares) isCrumb(m Measure, value float64) bool {
+	if m == Writes { // a table that leaves the manager gets slower, so that has to be worth it
+		return value < s.tolerance(m)
+	}
 	return value < min(s.mean[m]/500, negligible()[m])
 }
 
@@ -135,12 +140,17 @@ func (s *shares) overlap(a, b Weight) (sum float64) {
 	return sum
 }
 
+// mayShed reports whether a node has a reason to get rid of some of a measure.
+func (s *shares) mayShed(node schema.NodeID, m Measure, value float64) bool {
+	// Moving a few crumbs does not help a node with one large table. Thousands of queues are all crumbs.
+	return s.suffersFrom(node, m) && (!s.isCrumb(m, value) || s.crumbs[node][m] >= s.tolerance(m))
+}
+
 // relief returns by how much a node's penalty falls without a bundle, and in which measure most.
 func (s *shares) relief(node schema.NodeID, w Weight) (sum float64, main Measure) {
 	var most float64
 	for m := range measures {
-		// Moving a few crumbs does not help a node with one large table. Thousands of queues are all crumbs.
-		if !s.suffersFrom(node, m) || s.isCrumb(m, w[m]) && s.crumbs[node][m] < s.tolerance(m) {
+		if !s.mayShed(node, m, w[m]) {
 			continue
 		}
 		led := s.led[node][m]
@@ -158,6 +168,15 @@ func (s *shares) burden(node schema.NodeID, w Weight) (sum float64) {
 		sum += s.penalty(Measure(m), led+w[m]) - s.penalty(Measure(m), led)
 	}
 	return sum
+}
+
+// IsCrowded reports whether a node that leads busy tables is short of room. NextShardMoves may then find moves
+// toward clients, even if the cluster is not Uneven.
+func IsCrowded(groups []WeighedGroup) bool {
+	s := newShares(groups)
+	return slices.ContainsFunc(groups, func(g WeighedGroup) bool {
+		return s.suffersFrom(g.Leader, Writes) && s.led[g.Leader][Writes] > negligible()[Writes]
+	})
 }
 
 // Uneven reports whether a node leads 20 % more than the mean of some measure. NextShardMoves aims at
@@ -190,39 +209,55 @@ func NextShardMoves(groups []WeighedGroup, bundles []Bundle) (moves []ShardMove)
 		s.addCrumbs(leaders[b.Group], b.Weight)
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(sizes[b], sizes[a]) })
-	for _, i := range order {
+	// A table gets faster beside its clients, so the rates have to be measured again before anything else moves.
+	if moves = s.towardClients(groups, bundles, order, leaders); len(moves) > 0 {
+		return moves
+	}
+	// The bundles that are beside their clients go last.
+	isAtClient := func(i int) bool { return bundles[i].Client == leaders[bundles[i].Group] }
+	others := slices.DeleteFunc(slices.Clone(order), isAtClient)
+	for _, i := range append(others, slices.DeleteFunc(order, func(i int) bool { return !isAtClient(i) })...) {
 		from := leaders[bundles[i].Group]
 		taken, w := bundles[i].shifted()
 		relief, main := s.relief(from, taken)
 		if relief == 0 {
 			continue
 		}
-		to := s.bestTarget(groups, from, w)
+		to := s.bestTarget(groups, from, w, main)
 		if to == nil || 2*s.burden(to.Leader, w) >= relief {
 			continue
 		}
-		left := s.led[from]
-		for m := range left {
-			left[m] -= taken[m]
-		}
-		s.led[from], s.led[to.Leader], to.Weight = left, s.led[to.Leader].Plus(w), to.Weight.Plus(w)
+		s.shift(from, to, taken, w)
 		moves = append(moves, ShardMove{Bundle: i, To: to.ID, For: main})
 	}
 	return moves
 }
 
-// bestTarget returns the lightest group of the other node that a weight burdens least, or nil.
-func (s *shares) bestTarget(groups []WeighedGroup, from schema.NodeID, w Weight) (best *WeighedGroup) {
+// shift accounts for a planned move.
+func (s *shares) shift(from schema.NodeID, to *WeighedGroup, taken, added Weight) {
+	left := s.led[from]
+	for m := range left {
+		left[m] -= taken[m]
+	}
+	s.led[from], s.led[to.Leader], to.Weight = left, s.led[to.Leader].Plus(added), to.Weight.Plus(added)
+}
+
+// bestTarget returns a group of the other node that a weight burdens least, or nil. That is its lightest group,
+// unless the main reason for the move is Writes.
+func (s *shares) bestTarget(groups []WeighedGroup, from schema.NodeID, w Weight, main Measure) (best *WeighedGroup) {
 	var least [3]float64
 	for i := range groups {
 		g := &groups[i]
-		if !g.TakesShards || g.Leader == from {
+		if !g.TakesShards || g.Leader == from || main == Writes && !s.hasRoomFor(g.Leader, from) {
 			continue
 		}
 		cost := [3]float64{s.burden(g.Leader, w), s.overlap(s.led[g.Leader], w), s.overlap(g.Weight, w)}
 		if best == nil || slices.Compare(cost[:], least[:]) < 0 {
 			best, least = g, cost
 		}
+	}
+	if best != nil && main == Writes {
+		return busiestGroup(groups, best.Leader)
 	}
 	return best
 }

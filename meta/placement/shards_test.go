@@ -18,6 +18,9 @@ func weigh(bundles []Bundle) (groups []WeighedGroup) {
 	for _, b := range bundles {
 		groups[b.Group-1].Weight = groups[b.Group-1].Weight.Plus(b.Weight)
 	}
+	for i := range groups {
+		groups[i].Load.Queued = groups[i].Weight[Writes] // any write leaves its node short of room
+	}
 	return groups
 }
 
@@ -92,7 +95,7 @@ func TestSpareCoresKeepWrites(t *testing.T) {
 	for w, moves := range map[Weight]bool{{Writes: 5000}: false, {Bytes: 1 << 30}: true} {
 		bundles := slices.Repeat([]Bundle{{Group: 1, Weight: w}}, 20)
 		groups := weigh(bundles)
-		groups[0].HasSpareCores = true
+		groups[0].Load = NodeLoad{}
 		require.Equal(t, moves, Uneven(groups))
 		require.Equal(t, moves, len(NextShardMoves(groups, bundles)) > 0)
 	}

@@ -15,7 +15,7 @@ func (n *Node) startMover(c *coordinator) {
 	log := n.log.With(slog.String("component", "move"))
 	mover := move.New(move.Options{
 		Cluster: n.cluster, Table: c.catalog.Stored, Router: n.routing.router, Oracle: n.routing.oracle, DB: c.db,
-		Coordinator: c.registration.Coordinator, Logger: log, Counters: &n.counters.Moves, Data: n.data, ProcessorTime: admission.ProcessorTime,
+		Coordinator: c.registration.Coordinator, Logger: log, Counters: &n.counters.Moves, Data: n.data, CoreTimes: n.turns.CoreTimes,
 		IsAggregated: func(t *schema.Table) bool { return rollup.Follows(c.catalog.View(), t) },
 	})
 	c.onClose(func(context.Context) error { mover.Close(); return nil })

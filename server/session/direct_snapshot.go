@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
@@ -41,10 +42,13 @@ func (d *Direct) control(ctx context.Context, text string, st ast.Stmt) error {
 }
 
 // Snapshot returns the open transaction, which must be REPEATABLE READ, with its snapshot taken. The caller
-// may ask it what has changed, and passes its errors to Translate.
-func (d *Direct) Snapshot(ctx context.Context) (*txn.Txn, error) {
+// may ask it what has changed, and passes its errors to Translate. q describes what it is going to read.
+func (d *Direct) Snapshot(ctx context.Context, q *txn.Query) (*txn.Txn, error) {
 	if t := d.s.runner.Tx.CurrentTxn(); t != nil && t.Snapshot.ReadTS() != 0 {
 		return t, nil
+	}
+	if r := d.s.runner; r.Engine.DB.AllowsFollowers() && r.Vars.Values().Off.Use(optimization.FollowerReads) {
+		r.Tx.Txn().Snapshot.ExpectQuery(q)
 	}
 	t, err := d.s.runner.Tx.TxnAtSnapshot(ctx)
 	return t, d.Translate(err)

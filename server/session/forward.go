@@ -50,6 +50,10 @@ type forwardGuess struct {
 	group atomic.Uint32
 	// hasWritten describes its last forwarded run, and wasShort its last one here.
 	hasWritten, wasShort atomic.Bool
+	// running counts its runs that could choose between a leader and a follower.
+	running atomic.Int32
+	// leaderUntil is the time, in Unix nanoseconds, until which it goes to no follower on another node.
+	leaderUntil atomic.Int64
 }
 
 // noteShort lets a statement be forwarded from now on, unless it is pausing.
@@ -74,6 +78,13 @@ func (g *forwardGuess) backOff() {
 		g.nextPause.Store(int64(min(pauseGrowth*d, missPause)))
 	}
 	g.pause(d)
+}
+
+// avoid follows a run that has not gone well at a follower, or at a leader for 0.
+func (g *forwardGuess) avoid(follower schema.NodeID) {
+	if follower != 0 {
+		g.leaderUntil.Store(time.Now().Add(missPause).UnixNano())
+	}
 }
 
 func (g *forwardGuess) note(v verdict) {
@@ -110,6 +121,23 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 	}
 	guess := &s.guesses[(p.statement.Described.Fingerprint+uint64(s.runner.CurrentDatabase()))%uint64(len(s.guesses))]
 	isGuessed := f.Group == schema.SystemGroup
+	var follower schema.NodeID
+	if db := s.runner.Engine.DB; f.Query != nil && !s.runner.Vars.Values().ForwardsAlways {
+		// A follower needs one round trip if it is on this node and the manager leads its group. Otherwise the leader
+		// answers sooner, and so is the better choice until concurrent runs show that the query is a load to share.
+		hasReplicas := db.HasReplicas(f.Query)
+		if hasReplicas && (isGuessed || !f.IsTentative && db.IsOnManager(f.Group)) {
+			return s.queryHere(ctx, p, f, guess, limit, last, w)
+		}
+		defer guess.running.Add(-1)
+		switch isCrowded := guess.running.Add(1) > 1; {
+		case isCrowded && hasReplicas:
+			return s.queryHere(ctx, p, f, guess, limit, last, w)
+		// An advisory lock or a sequence would take the follower to the manager anyway.
+		case isCrowded && f.IsAlone && f.Plan.Effect != expr.Acts && time.Now().UnixNano() >= guess.leaderUntil.Load():
+			follower = db.FollowerFor(f.Query)
+		}
+	}
 	if isGuessed {
 		f.Group = schema.GroupID(guess.group.Load())
 	} else if guess.credit.Load() <= 0 {
@@ -120,7 +148,7 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 		guess.pause(missPause) // only a worker would notice that the rows have moved on
 	}
 	if !isLedHere && (guess.credit.Load() > 0 || s.runner.Vars.Values().ForwardsAlways) {
-		if err := s.forward(ctx, p, f, guess, last, w); !errors.Is(err, txn.ErrNotForwarded) {
+		if err := s.forward(ctx, p, f, follower, guess, last, w); !errors.Is(err, txn.ErrNotForwarded) {
 			return err
 		}
 		defer s.runner.Sequences.EndStatement()
@@ -128,6 +156,11 @@ func (s *Session) forwardOrQuery(ctx context.Context, p *portal, limit uint32, l
 			return err
 		}
 	}
+	return s.queryHere(ctx, p, f, guess, limit, last, w)
+}
+
+// queryHere is query, and notes whether the statement is worth forwarding.
+func (s *Session) queryHere(ctx context.Context, p *portal, f statement.Forwardable, guess *forwardGuess, limit uint32, last bool, w *pgwire.Writer) error {
 	if guess.wasShort.Load() && !f.Plan.Writes && f.Plan.Locks == "" {
 		ctx = wire.Brief(ctx) // for the parts that other nodes run
 	}
@@ -149,8 +182,8 @@ func isForwardable(st ast.Stmt) bool {
 	return !isDo && mayDeferConfirmation(st)
 }
 
-// forward has a worker run a statement. After txn.ErrNotForwarded, the statement has had no effect.
-func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardable, guess *forwardGuess, last bool, w *pgwire.Writer) error {
+// forward has a worker run a statement. After txn.ErrNotForwarded, the statement has had no effect. follower is txn.Job.Follower.
+func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardable, follower schema.NodeID, guess *forwardGuess, last bool, w *pgwire.Writer) error {
 	r := s.runner
 	data := wire.Writer{B: make([]byte, 0, 512+len(p.statement.Text))}
 	data.Bytes(r.Forwarder.WorkerIdentity())
@@ -166,7 +199,7 @@ func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardabl
 	if err != nil {
 		return err
 	}
-	job.Group, job.Data, job.IsLikelyRead = f.Group, data.B, !job.MayWrite || !guess.hasWritten.Load()
+	job.Group, job.Follower, job.Data, job.IsLikelyRead = f.Group, follower, data.B, !job.MayWrite || !guess.hasWritten.Load()
 	r.Backend.Task.StepAside() // the worker has it admitted
 	strongLocks := r.Engine.DB.StrongLocks()
 	reply, err := r.Engine.DB.Forward(ctx, &job)
@@ -176,11 +209,15 @@ func (s *Session) forward(ctx context.Context, p *portal, f statement.Forwardabl
 	if err != nil {
 		if errors.Is(err, txn.ErrNotForwarded) {
 			guess.group.Store(uint32(schema.SystemGroup)) // that group may be gone
+			guess.avoid(follower)
 		}
 		return err
 	}
 	in := wire.NewReader(reply)
 	v := readVerdict(in)
+	if v.kind == verdictMiss {
+		guess.avoid(follower)
+	}
 	if guess.note(v); !in.Bool() {
 		// Whoever has locked a table meanwhile may have reset its sequence.
 		r.Sequences.ImportSpent(in, func() bool { return r.Engine.DB.StrongLocks() == strongLocks })

@@ -190,14 +190,15 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 // judge returns the verdict on a statement that has run. nodeWaits is that of its task at its beginning.
 func (w *worker) judge(nodeWaits int64) (v verdict) {
 	r := w.runner
-	if t := r.Tx.CurrentTxn(); t != nil {
+	t := r.Tx.CurrentTxn()
+	if t != nil {
 		v.hasWritten, v.elsewhere = t.HasWrites(), t.GroupElsewhere()
 	}
 	// The manager needs another node only for rows. Any other leader also asks for timestamps, but its query
 	// begins again if it has needed rows of another group.
 	hasFetched := r.Backend.Task.NodeWaits() != nodeWaits
 	if !r.Engine.DB.Leads(schema.SystemGroup) {
-		hasFetched = w.attempts > 1 && !v.hasWritten
+		hasFetched = w.attempts > 1 && !v.hasWritten || t != nil && t.LacksReplicas()
 	}
 	if hasFetched || !w.isShort() || v.elsewhere != schema.SystemGroup || r.RelationUses() == w.relationUses {
 		v.kind = verdictMiss

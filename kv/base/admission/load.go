@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"runtime/metrics"
 	"sync"
 	"syscall"
 	"time"
@@ -57,4 +58,25 @@ func (c *Controller) hasLongWork() bool {
 	c.forgetExpired(c.lock())
 	defer c.mu.Unlock()
 	return len(c.running) > 0
+}
+
+const (
+	// usefulCores is how many of a node's cores CoreTimes counts. A group applies its commits on one core, so further
+	// cores do not help tables that share a group.
+	usefulCores = 8
+	// The runtime times one in waitsPerSample of a goroutine's waits for a processor.
+	waitsPerSample = 8
+)
+
+// CoreTimes returns for how long the process has used its cores, and about how long its goroutines have waited
+// for them. Both are divided by the number of cores.
+func (c *Controller) CoreTimes() (used, queued time.Duration) {
+	sample := []metrics.Sample{{Name: "/sched/latencies:seconds"}}
+	metrics.Read(sample)
+	waits, seconds := sample[0].Value.Float64Histogram(), 0.0
+	for i, count := range waits.Counts {
+		seconds += float64(count) * max(waits.Buckets[i], 0)
+	}
+	cores := min(c.share.cores, usefulCores)
+	return time.Duration(float64(ProcessorTime()) / cores), time.Duration(seconds * waitsPerSample / cores * float64(time.Second))
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
@@ -21,13 +22,18 @@ const (
 	// A bundle rests for firstRest after a move or a failure, and four times as long after each further
 	// one, up to maxRest. Loads that come and go therefore cannot keep it moving.
 	firstRest, maxRest = 15 * time.Second, 6 * time.Hour
-	// maxFutilePause bounds the time between detailed surveys of a cluster that no move can improve.
-	maxFutilePause = 2 * time.Minute
+	// These bound the time between detailed surveys of a cluster that no move can improve. The surveys of a
+	// small cluster are cheap, so it soon notices when its load changes.
+	maxFutilePause, futilePausePerShard = 2 * time.Minute, time.Millisecond
+	// shedMemory is how long the manager remembers the load at which it has shed tables. A neighbour on its machine may go away.
+	shedMemory = 10 * time.Minute
 	// The manager remembers up to maxJoint pairs of tables that commit together, each for jointLife after
 	// their last such commit.
 	maxJoint, jointLife = 1 << 16, 24 * time.Hour
 	// batchBytes is up to which size the units of a table share a move, and so a pause of its writers.
 	batchBytes = 256 << 20
+	// concurrentBytes is up to which size a batch moves beside others.
+	concurrentBytes = 16 << 20
 )
 
 // Balancer starts the moves that even out the nodes. A new manager's Balancer begins without a memory.
@@ -38,6 +44,9 @@ type Balancer struct {
 	// active is set from when the cluster is uneven until no move is left. Only then are surveys detailed.
 	active bool
 	futile rest
+	// shedLoad is the manager's load when tables have last left the home group for it, at shedAt.
+	shedLoad placement.NodeLoad
+	shedAt   time.Time
 	// rests is keyed by the first shard of a unit.
 	rests map[schema.ShardID]rest
 	// failures is keyed by storage. A table that cannot be locked would hold its writers up with each attempt.
@@ -81,6 +90,8 @@ type batch struct {
 	reason cluster.MoveReason
 	// isRemainder means that the tables with which the batch belongs are in the target already.
 	isRemainder bool
+	// isSmall means that it has at most concurrentBytes.
+	isSmall bool
 }
 
 // NewBalancer returns a Balancer that uses a Mover.
@@ -114,18 +125,30 @@ func (b *Balancer) Round(ctx context.Context) error {
 	if x := b.dueStray(ctx, view); x != nil {
 		return b.carryOut(ctx, []batch{*x})
 	}
-	groups := b.surveys.weighGroups(view)
 	if !b.active {
-		b.active = placement.Uneven(groups) && time.Now().After(b.futile.until)
+		// The last interval is enough to have a closer look. A move needs a whole series.
+		latest := b.surveys[max(0, len(b.surveys)-2):].weighGroups(view)
+		if b.active = (placement.Uneven(latest) || placement.IsCrowded(latest)) && time.Now().After(b.futile.until); b.active {
+			if s, failure = b.mover.survey(ctx, view, true); failure == nil {
+				b.surveys = b.surveys[:len(b.surveys)-1].with(s)
+			}
+		}
 		return nil
 	}
+	groups := b.surveys.weighGroups(view)
 	if len(b.surveys) < keptSurveys || slices.ContainsFunc(b.surveys, func(s *survey) bool { return !s.detailed }) {
 		return nil
 	}
 	batches := b.plan(view, groups)
 	if len(batches) == 0 {
-		b.active, b.futile = false, b.futile.next(maxFutilePause)
+		b.active, b.futile = false, b.futile.next(min(maxFutilePause, firstRest+time.Duration(s.listedShards())*futilePausePerShard))
 		return nil
+	}
+	if slices.ContainsFunc(batches, func(x batch) bool {
+		return x.reason == cluster.MoveForLoad && x.Group == cluster.HomeGroup(view.Groups())
+	}) {
+		_, b.shedLoad = b.surveys.load(b.mover.opts.Cluster.Node())
+		b.shedAt = s.at
 	}
 	b.futile = rest{}
 	return b.carryOut(ctx, batches)
@@ -253,6 +276,7 @@ func (b *Balancer) planBundles(view *cluster.View, groups []placement.WeighedGro
 	weights := make([]placement.Bundle, len(bundles))
 	for i := range bundles {
 		weights[i] = bundles[i].Bundle
+		weights[i].Client = b.surveys.clientOf(bundles[i].units)
 	}
 	type path struct {
 		storage  schema.TableID
@@ -271,13 +295,30 @@ func (b *Balancer) planBundles(view *cluster.View, groups []placement.WeighedGro
 			positions[p], batches = len(batches), append(batches, x)
 		}
 	}
+	for i := range batches {
+		batches[i].isSmall = b.surveys.bytesOf(batches[i].units) <= concurrentBytes
+	}
 	return batches
 }
 
+// carryOut makes the moves of a plan. Those of small batches overlap, unless they share a table.
 func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 	b.surveys = nil
 	began := time.Now()
+	// This goroutine alone uses the Balancer, so the others send it their outcomes.
+	outcomes, moving, running := make(chan outcome, len(batches)), map[schema.TableID]bool{}, 0
+	awaitOne := func() {
+		o := <-outcomes
+		for _, u := range o.units {
+			delete(moving, u.Shards[0].Table)
+		}
+		running, errs = running-1, errors.Join(errs, o.err)
+		b.noteOutcome(&o)
+	}
 	for _, x := range batches {
+		for running == maxConcurrent || running > 0 && !x.isSmall || slices.ContainsFunc(x.units, func(u cluster.Unit) bool { return moving[u.Shards[0].Table] }) {
+			awaitOne()
+		}
 		view := b.awaitRoom(ctx, began.Add(planLife))
 		isStraggler := x.isRemainder
 		if !isStraggler && (time.Since(began) > planLife || !view.BalancesShards() || !isCalm(view) || len(view.Moves()) > cluster.MaxMoves/2) {
@@ -286,29 +327,63 @@ func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 		if !isStraggler && b.mustWait(view, x.bundle) {
 			continue // an earlier move of its table has failed
 		}
-		isSplit, isFamily := isStraggler, x.isFamily
-		if isFamily {
+		if x.isFamily {
 			x.units = x.leftInSource(view)
 		}
-		for _, u := range view.MergeUnits(x.units) {
-			if err := b.mover.Move(ctx, u, x.to, x.reason); err != nil {
-				storage := u.Shards[0].Table
-				b.failures[storage], errs = b.failures[storage].next(maxRest), errors.Join(errs, err)
-				break
-			}
-			isSplit = true
-		}
 		for _, u := range x.units {
-			b.rests[u.Shards[0]] = b.rests[u.Shards[0]].next(maxRest)
+			moving[u.Shards[0].Table] = true
 		}
-		// A failure leaves tables behind, and the shards that are created during a copy stay behind too.
-		if isFamily && isSplit && len(b.stragglers) < cluster.MaxMoves {
-			if x.units, x.reason, x.isRemainder = x.leftInSource(b.mover.opts.Cluster.View()), cluster.MoveForAffinity, true; len(x.units) > 0 {
-				b.stragglers = append(b.stragglers, x)
-			}
+		running++
+		go func() { outcomes <- b.mover.moveBatch(ctx, view, x) }()
+		if !x.isSmall {
+			awaitOne()
 		}
 	}
+	for running > 0 {
+		awaitOne()
+	}
 	return errs
+}
+
+// outcome says how far the moves of a batch have come.
+type outcome struct {
+	batch
+	hasMovedSome bool
+	// failed is the storage whose move has returned err.
+	failed schema.TableID
+	err    error
+}
+
+func (m *Mover) moveBatch(ctx context.Context, view *cluster.View, x batch) outcome {
+	move := m.Move
+	if x.isSmall {
+		// The copy is brief, so it need not give way to the statements of a node that is short of room. It is what relieves that node.
+		ctx, move = admission.WithTask(ctx, m.opts.DB.Admission().NewJobTask(admission.Vital)), m.MoveSmall
+	}
+	o := outcome{batch: x}
+	for _, u := range view.MergeUnits(x.units) {
+		if o.err = move(ctx, u, x.to, x.reason); o.err != nil {
+			o.failed = u.Shards[0].Table
+			break
+		}
+		o.hasMovedSome = true
+	}
+	return o
+}
+
+func (b *Balancer) noteOutcome(o *outcome) {
+	if o.err != nil {
+		b.failures[o.failed] = b.failures[o.failed].next(maxRest)
+	}
+	for _, u := range o.units {
+		b.rests[u.Shards[0]] = b.rests[u.Shards[0]].next(maxRest)
+	}
+	// A failure leaves tables behind, and the shards that are created during a copy stay behind too.
+	if x := o.batch; x.isFamily && (x.isRemainder || o.hasMovedSome) && len(b.stragglers) < cluster.MaxMoves {
+		if x.units, x.reason, x.isRemainder = x.leftInSource(b.mover.opts.Cluster.View()), cluster.MoveForAffinity, true; len(x.units) > 0 {
+			b.stragglers = append(b.stragglers, x)
+		}
+	}
 }
 
 // awaitRoom returns the newest view once it has room for another move, or at the deadline. Small tables

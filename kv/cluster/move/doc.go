@@ -16,7 +16,7 @@
 //	9  activate  target    it takes writes; the lock is released
 //	10 end       both      once the safepoint has passed step 9, the source deletes its copy
 //
-// Writers wait from step 4 to step 9. Readers never wait. A move that fails before step 7 is undone,
+// Several moves of small shards may run at once, except for steps 1 and 2. Writers wait from step 4 to step 9. Readers never wait. A move that fails before step 7 is undone,
 // and a later one is completed. Any manager can do either from the record alone (finish.go).
 //
 // # Invariants

@@ -49,12 +49,12 @@ func (m *Mover) eachStopped(ctx context.Context, timeout time.Duration,
 	defer cancel()
 	var all errgroup.Group // of at most cluster.MaxMoves and cluster.MaxMerges
 	for _, record := range view.Moves() {
-		if uint64(record.ID) != m.running.Load() {
+		if !m.isRunning(record.ID) {
 			all.Go(func() error { return move(ctx, record) })
 		}
 	}
 	for _, record := range view.Merges() {
-		if uint64(record.ID) != m.running.Load() {
+		if !m.isRunning(record.ID) {
 			all.Go(func() error { return merge(ctx, record) })
 		}
 	}

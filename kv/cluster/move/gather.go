@@ -20,14 +20,18 @@ func (b *Balancer) dueGathering(ctx context.Context, view *cluster.View) []batch
 		return nil
 	}
 	last := b.surveys[len(b.surveys)-1]
+	shedAt := 1.0
+	if time.Since(b.shedAt) < shedMemory {
+		shedAt = b.shedLoad.Used
+	}
 	fitsHome := func(g schema.GroupID) bool {
 		from, to := last.groups[g].leader, last.groups[home].leader
-		_, load := b.surveys.load(to)
+		var added placement.NodeLoad
 		if from != to {
-			_, added := b.surveys.load(from)
-			load += added
+			_, added = b.surveys.load(from)
 		}
-		return g != home && load < gatherLoad
+		_, load := b.surveys.load(to)
+		return g != home && placement.MayGather(load, added, shedAt)
 	}
 	// A detailed survey is costly, so it is taken only if some table might move.
 	tables := b.tablesKeptTogether(view)
@@ -57,7 +61,7 @@ func (b *Balancer) dueGathering(ctx context.Context, view *cluster.View) []batch
 				}
 			}
 		case len(batches) == 0 || last.groups[x.Group].leader == last.groups[batches[0].Group].leader:
-			batches = append(batches, batch{bundle: x, to: home, reason: cluster.MoveForAffinity})
+			batches = append(batches, batch{bundle: x, to: home, reason: cluster.MoveForAffinity, isSmall: x.Weight[placement.Bytes] <= concurrentBytes})
 		}
 	}
 	return batches

@@ -43,7 +43,8 @@ func (m *Mover) merge(ctx context.Context, t *schema.Table, record cluster.Merge
 	if record.ID, _, err = m.opts.Oracle.Now(ctx, 2); err != nil { // the second is its SourcesID
 		return err
 	}
-	m.running.Store(uint64(record.ID))
+	m.running.Store(record.ID, nil)
+	defer m.running.Delete(record.ID)
 	x := merge{
 		Mover: m, record: record, table: t, sizes: sizes,
 		pages: map[schema.GroupID]uint64{}, copies: map[schema.GroupID][]replica.ShardStat{},

@@ -68,10 +68,10 @@ func TestLooseTies(t *testing.T) {
 	require.Equal(t, []float64{6, 2, 2, 2, 0}, prices)
 }
 
-// A rate of writes counts only once it has lasted for two intervals under one leader.
-func TestSustainedWrites(t *testing.T) {
+// A rate of writes is the mean of the last two intervals under one leader.
+func TestRateOfWrites(t *testing.T) {
 	var series surveys
-	for i, step := range []struct{ term, writes, rate int64 }{{1, 0, 0}, {1, 10, 10}, {1, 1010, 10}, {1, 1910, 900}, {2, 5000, 0}} {
+	for i, step := range []struct{ term, writes, rate int64 }{{1, 0, 0}, {1, 10, 10}, {1, 1010, 505}, {1, 1910, 950}, {2, 5000, 0}} {
 		report := &groupReport{term: uint64(step.term), total: usage{writes: step.writes}}
 		series = series.with(&survey{at: time.Unix(int64(i), 0), groups: map[schema.GroupID]*groupReport{1: report}})
 		require.InDelta(t, step.rate, series.weigh(1, func(g *groupReport) usage { return g.total })[placement.Writes], 0)
@@ -145,11 +145,11 @@ func TestSmallTablesMoveOnlyForLoad(t *testing.T) {
 func TestLoad(t *testing.T) {
 	var series surveys
 	for i, busy := range []time.Duration{time.Second, 1250 * time.Millisecond, 2 * time.Second} {
-		series = append(series, &survey{at: time.Unix(int64(i), 0), busy: map[schema.NodeID]time.Duration{1: busy}})
+		series = append(series, &survey{at: time.Unix(int64(i), 0), cores: map[schema.NodeID]coreTimes{1: {used: busy}}})
 	}
 	load := func(l surveys, node schema.NodeID) []float64 {
 		least, most := l.load(node)
-		return []float64{least, most}
+		return []float64{least.Used, most.Used}
 	}
 	require.Equal(t, []float64{0.25, 0.75}, load(series, 1))
 	require.Equal(t, []float64{1, 1}, load(series, 2))

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/storage/store"
@@ -31,8 +33,8 @@ type Options struct {
 	Table func(storage schema.TableID) *schema.Table
 	// IsAggregated reports whether a continuous aggregate follows the changes of a table. Default: none does.
 	IsAggregated func(*schema.Table) bool
-	// ProcessorTime returns how long the process has used its cores. Default: not at all.
-	ProcessorTime func() time.Duration
+	// CoreTimes is admission.Controller.CoreTimes. Default: the node is idle.
+	CoreTimes func() (used, queued time.Duration)
 	// Counters outlives the coordinator. Default: nobody reads them.
 	Counters *Counters
 	// PageBytes is how much a merge copies with one log entry. Default 512 KiB.
@@ -68,6 +70,9 @@ const (
 	Stages
 )
 
+// maxConcurrent bounds the moves that run at once.
+const maxConcurrent = 12
+
 var errTableGone = fmt.Errorf("%w: the table has been dropped or rewritten", cluster.ErrCannotMove)
 
 // Mover moves shards. Every coordinator has one, which serves the steps of moves in the groups that
@@ -79,9 +84,12 @@ type Mover struct {
 	// open ends with Close.
 	open context.Context
 	stop context.CancelFunc
-	// turn holds a token during a move or a merge, and running is its ID.
-	turn    chan struct{}
-	running atomic.Uint64
+	// turn has maxConcurrent units. A move of small shards takes one, and any other move or merge takes all.
+	turn *semaphore.Weighted
+	// beginning is held from the choice of a move's ID until its groups know it, because they need ascending IDs.
+	beginning *semaphore.Weighted
+	// running has a key for the ID of each move or merge that has the turn.
+	running sync.Map
 	// requested has a key for each storage that this node has moved at the request of an operator.
 	requested sync.Map
 
@@ -97,14 +105,14 @@ func New(o Options) *Mover {
 	if o.AtStage == nil {
 		o.AtStage = func(Stage) {}
 	}
-	if o.ProcessorTime == nil {
-		o.ProcessorTime = func() time.Duration { return 0 }
+	if o.CoreTimes == nil {
+		o.CoreTimes = func() (used, queued time.Duration) { return 0, 0 }
 	}
 	if o.IsAggregated == nil {
 		o.IsAggregated = func(*schema.Table) bool { return false }
 	}
-	m := &Mover{opts: o, turn: make(chan struct{}, 1), reopened: map[schema.Timestamp]schema.Timestamp{}}
-	m.server = server{opts: &m.opts, turn: make(chan struct{}, 1)}
+	m := &Mover{opts: o, turn: semaphore.NewWeighted(maxConcurrent), beginning: semaphore.NewWeighted(1), reopened: map[schema.Timestamp]schema.Timestamp{}}
+	m.server = server{opts: &m.opts, exports: map[schema.Timestamp]*export{}}
 	m.open, m.stop = context.WithCancel(o.DB.Halted())
 	m.remove = append(m.server.serve(),
 		o.Router.Handle(requestMethod(methodRequest), m.serveRequest),
@@ -120,7 +128,7 @@ func New(o Options) *Mover {
 // Close stops serving other nodes, and ends a move that one of them has requested.
 func (m *Mover) Close() {
 	m.stop()
-	m.turn <- struct{}{}
+	_ = m.turn.Acquire(context.Background(), maxConcurrent) // it fails only with its context
 	for _, remove := range m.remove {
 		remove()
 	}
@@ -135,6 +143,23 @@ func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, rea
 		return err
 	}
 	defer end()
+	return m.move(ctx, u, to, reason)
+}
+
+// MoveSmall is Move for shards with few rows. Such a move consists mostly of waits for other nodes, so several
+// may run at once. Those of one table would wait for each other's lock.
+func (m *Mover) MoveSmall(ctx context.Context, u cluster.Unit, to schema.GroupID, reason cluster.MoveReason) error {
+	if m.opts.Cluster.View().Level() < cluster.LevelConcurrentMoves {
+		return m.Move(ctx, u, to, reason)
+	}
+	if m.turn.Acquire(ctx, 1) != nil {
+		return context.Cause(ctx)
+	}
+	defer m.turn.Release(1)
+	return m.move(ctx, u, to, reason)
+}
+
+func (m *Mover) move(ctx context.Context, u cluster.Unit, to schema.GroupID, reason cluster.MoveReason) error {
 	switch t := m.opts.Table(u.Shards[0].Table); {
 	case t == nil:
 		return errTableGone
@@ -143,26 +168,22 @@ func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, rea
 	case m.opts.DB.Safepoint() == 0:
 		return fmt.Errorf("%w: this node is not working in a cluster", cluster.ErrCannotMove)
 	}
-	id, err := m.opts.DB.Now(ctx)
-	if err != nil {
-		return err
-	}
-	m.running.Store(uint64(id))
-	t := transfer{Mover: m, record: cluster.Move{ID: id, From: u.Group, To: to, Shards: u.Shards, Reason: reason}}
+	t := transfer{Mover: m, record: cluster.Move{From: u.Group, To: to, Shards: u.Shards, Reason: reason}}
+	defer func() { m.running.Delete(t.record.ID) }()
 	return t.run(ctx)
 }
 
 // takeTurn waits until no other move or merge runs. The caller calls end after its own.
 func (m *Mover) takeTurn(ctx context.Context) (end func(), err error) {
-	select {
-	case m.turn <- struct{}{}:
-		return func() {
-			m.running.Store(0)
-			<-m.turn
-		}, nil
-	case <-ctx.Done():
+	if m.turn.Acquire(ctx, maxConcurrent) != nil {
 		return nil, context.Cause(ctx)
 	}
+	return func() { m.turn.Release(maxConcurrent) }, nil
+}
+
+func (m *Mover) isRunning(id schema.Timestamp) bool {
+	_, ok := m.running.Load(id)
+	return ok
 }
 
 // call runs a step at the leader of a group. read may be nil.

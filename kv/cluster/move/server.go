@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/keys"
@@ -47,20 +48,24 @@ func method(name string) route.Method { return route.Method{Name: name, Repeatab
 // server carries out the steps of moves in the groups that a node leads.
 type server struct {
 	opts *Options
-	// turn holds a token while the following fields are used. Moves copy one at a time, so a node
-	// needs only one export.
-	turn   chan struct{}
-	export *export
-	closed bool
+
+	mu sync.Mutex
+	// exports is keyed by the IDs of moves, of which a manager runs maxConcurrent. Those of earlier moves expire. It is nil after close.
+	exports map[schema.Timestamp]*export
 }
 
 // export is a replica.Export with its last page, for a request that is repeated.
 type export struct {
+	// turn holds a token while the following fields are used.
+	turn chan struct{}
+	// Export is nil before the first request, and once isOver is set.
 	*replica.Export
-	id    schema.Timestamp
-	pages uint64
-	last  replica.Page
-	idle  *time.Timer
+	isOver bool
+	// isClosed says that the shards take no more writes.
+	isClosed bool
+	pages    uint64
+	last     replica.Page
+	idle     *time.Timer
 	// begun is when the work on the last page began.
 	begun time.Time
 }
@@ -138,44 +143,58 @@ func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step
 		}
 		return err
 	}
+	return s.runExport(ctx, g, name, r, out)
+}
+
+// runExport takes a step that needs the export of a move.
+func (s *server) runExport(ctx context.Context, g *replica.Group, name string, r *step, out *wire.Writer) (err error) {
+	x := s.findExport(r.id, name == methodExport)
+	if x == nil {
+		return errNoExport
+	}
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case x.turn <- struct{}{}:
+		defer func() { <-x.turn }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if name == methodExport {
-		return s.startExport(ctx, g, r.id, out)
+	if x.isClosed = x.isClosed || name == methodClose; x.isClosed {
+		x.idle.Reset(switchTimeout) // by then the manager has switched or given up
+	} else {
+		x.idle.Reset(exportIdle)
 	}
-	// Pages of two exports do not fit together, because the rows may have been packed in between.
-	x := s.export
-	if x == nil || x.id != r.id || x.Token != r.token {
+	switch {
+	case x.isOver:
 		return errNoExport
-	}
-	x.idle.Reset(exportIdle)
-	if name == methodRead {
-		return s.read(ctx, x, r.page, out)
+	case name == methodExport:
+		if x.Export == nil {
+			if x.Export, err = g.Mover().Export(ctx, r.id, replica.ExportOptions{PageBytes: s.opts.ExportBytes, Codec: s.codecOf}); err != nil {
+				s.drop(r.id, x)
+				return err
+			}
+		}
+		out.Uint(x.Token[0])
+		out.Uint(x.Token[1])
+		return nil
+	// Pages of two exports do not fit together, because the rows may have been packed in between.
+	case x.Export == nil || x.Token != r.token:
+		return errNoExport
+	case name == methodRead:
+		return s.read(ctx, r.id, x, r.page, out)
 	}
 	summary, err := x.CloseShards(ctx)
 	out.Bytes(summary)
 	return err
 }
 
-func (s *server) startExport(ctx context.Context, g *replica.Group, id schema.Timestamp, out *wire.Writer) (err error) {
-	if s.closed || s.export != nil && s.export.id > id {
-		return errNoExport
+// findExport returns the export of a move, or nil. With mayAdd it adds one.
+func (s *server) findExport(id schema.Timestamp, mayAdd bool) *export {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if mayAdd && s.exports != nil && s.exports[id] == nil {
+		s.exports[id] = &export{turn: make(chan struct{}, 1), idle: time.AfterFunc(exportIdle, func() { s.expire(id) })}
 	}
-	if s.export == nil || s.export.id != id {
-		s.dropExport()
-		x := &export{id: id}
-		if x.Export, err = g.Mover().Export(ctx, id, replica.ExportOptions{PageBytes: s.opts.ExportBytes, Codec: s.codecOf}); err != nil {
-			return err
-		}
-		s.export, x.idle = x, time.AfterFunc(exportIdle, func() { s.expire(id) })
-	}
-	out.Uint(s.export.Token[0])
-	out.Uint(s.export.Token[1])
-	return nil
+	return s.exports[id]
 }
 
 // scan calls f with a scanner for r.shards, which belong to one table. It reads at r.at, or at a new
@@ -223,14 +242,14 @@ func (s *server) codecOf(ctx context.Context, storage schema.TableID) (*mvcc.Cod
 	return mvcc.NewCodec(layout.WithDroppedColumns(t))
 }
 
-func (s *server) read(ctx context.Context, x *export, page uint64, out *wire.Writer) (err error) {
+func (s *server) read(ctx context.Context, id schema.Timestamp, x *export, page uint64, out *wire.Writer) (err error) {
 	if page == x.pages {
 		if x.last.MayRest { // the target's replicas have worked on the last page too
 			s.opts.DB.Admission().Rest(ctx, time.Since(x.begun))
 		}
 		x.begun = time.Now()
 		if x.last, err = x.Next(ctx); err != nil {
-			s.dropExport()
+			s.drop(id, x)
 			return err
 		}
 		x.pages++
@@ -244,27 +263,36 @@ func (s *server) read(ctx context.Context, x *export, page uint64, out *wire.Wri
 	return nil
 }
 
-// dropExport closes the export, if there is one. The caller has the turn.
-func (s *server) dropExport() {
-	if s.export != nil {
-		s.export.idle.Stop()
-		_ = s.export.Close() // it only repeats the error of a read
-		s.export = nil
+// drop closes an export. The caller has its turn.
+func (s *server) drop(id schema.Timestamp, x *export) {
+	if x.idle.Stop(); x.Export != nil {
+		_ = x.Close() // it only repeats the error of a read
+	}
+	x.Export, x.isOver = nil, true
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.exports[id] == x {
+		delete(s.exports, id)
 	}
 }
 
 // expire closes the export of a move, if this node has it.
 func (s *server) expire(id schema.Timestamp) {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
-	if s.export != nil && s.export.id == id {
-		s.dropExport()
+	if x := s.findExport(id, false); x != nil {
+		x.turn <- struct{}{}
+		defer func() { <-x.turn }()
+		s.drop(id, x)
 	}
 }
 
 func (s *server) close() {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
-	s.dropExport()
-	s.closed = true
+	s.mu.Lock()
+	exports := s.exports
+	s.exports = nil
+	s.mu.Unlock()
+	for id, x := range exports {
+		x.turn <- struct{}{}
+		s.drop(id, x)
+		<-x.turn
+	}
 }

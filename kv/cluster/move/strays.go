@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -80,12 +79,7 @@ func (b *Balancer) dueStray(ctx context.Context, view *cluster.View) (due *batch
 		}
 	}
 	var sizes surveys
-	bytesOf := func(t *schema.Table) (bytes float64) {
-		for _, u := range view.Units(t.Storage()) {
-			bytes += sizes.weighUnit(u)[placement.Bytes]
-		}
-		return bytes
-	}
+	bytesOf := func(t *schema.Table) float64 { return sizes.bytesOf(view.Units(t.Storage())) }
 	limit := float64(maxSmallBytes)
 	for _, s := range findStrays(view, tables, b.ties()) {
 		x := batch{bundle: bundle{units: view.Units(s.table.Storage())}, to: s.to, reason: cluster.MoveForAffinity, isRemainder: true}

@@ -51,6 +51,8 @@ type groupReport struct {
 	joint  map[replica.TablePair]int64
 	// shards is empty unless the survey is detailed.
 	shards map[schema.ShardID]usage
+	// clients has, by storage, the replica.TableLoad.Client of the tables that have one.
+	clients map[schema.TableID]schema.NodeID
 	// listed has the storages of shards.
 	listed map[schema.TableID]bool
 }
@@ -60,11 +62,18 @@ type survey struct {
 	at       time.Time
 	detailed bool
 	groups   map[schema.GroupID]*groupReport
-	// busy has the leaders' answers to askLoad.
-	busy map[schema.NodeID]time.Duration
+	// cores has the leaders' answers to askLoad.
+	cores map[schema.NodeID]coreTimes
 }
 
-func (m *Mover) survey(ctx context.Context, view *cluster.View, detailed bool) (*survey, error) {
+func (s *survey) listedShards() (count int) {
+	for _, g := range s.groups {
+		count += len(g.shards)
+	}
+	return count
+}
+
+func (m *Mover) survey(ctx context.Context, view *cluster.View, detailed bool) (_ *survey, err error) {
 	ctx, cancel := context.WithTimeout(ctx, route.RetryFor)
 	defer cancel()
 	s := &survey{at: time.Now(), detailed: detailed, groups: map[schema.GroupID]*groupReport{}}
@@ -80,11 +89,10 @@ func (m *Mover) survey(ctx context.Context, view *cluster.View, detailed bool) (
 	if err := all.Wait(); err != nil || view.Level() < cluster.LevelNodeLoads {
 		return s, err
 	}
-	s.busy = map[schema.NodeID]time.Duration{}
+	s.cores = map[schema.NodeID]coreTimes{}
 	for _, g := range s.groups {
-		if _, isKnown := s.busy[g.leader]; !isKnown {
-			busy, err := m.askLoad(ctx, g.leader)
-			if s.busy[g.leader] = busy; err != nil {
+		if _, isKnown := s.cores[g.leader]; !isKnown {
+			if s.cores[g.leader], err = m.askLoad(ctx, g.leader); err != nil {
 				return s, err
 			}
 		}
@@ -103,6 +111,11 @@ func (g *groupReport) read(r *wire.Reader) {
 	for range r.Len() {
 		id := route.ReadShardID(r)
 		g.shards[id], g.listed[id.Table] = readUsage(r), true
+	}
+	g.clients = map[schema.TableID]schema.NodeID{}
+	for r.HasMore() && r.Err() == nil {
+		id := route.ReadTableID(r)
+		g.clients[id] = schema.NodeID(r.Uint())
 	}
 }
 
@@ -147,6 +160,12 @@ func (m *Mover) serveSurvey(_ context.Context, g *replica.Group, in *wire.Reader
 		route.WriteShardID(out, s.ID)
 		usage{s.Bytes, s.Rows, s.Writes}.write(out)
 	})
+	for _, t := range loads {
+		if t.Client != 0 && detailed && view.Level() >= cluster.LevelClientLoads {
+			out.Uint(uint64(t.ID.Table))
+			out.Uint(uint64(t.Client))
+		}
+	}
 	return nil
 }
 
@@ -180,21 +199,15 @@ func (l surveys) with(s *survey) surveys {
 	return append(slices.Clone(l[max(0, len(l)+1-keptSurveys):]), s)
 }
 
-// weigh returns the weight of what pick selects from a group's reports. The rate of writes is the
-// lowest of all intervals, so that a short burst moves nothing.
+// weigh returns the weight of what pick selects from a group's reports. The rate of writes is the mean of the series,
+// so that the rates of the parts add up to that of the whole. A short burst still moves nothing, because a node sheds
+// tables only if it has been short of room in every interval.
 func (l surveys) weigh(group schema.GroupID, pick func(*groupReport) usage) (w placement.Weight) {
-	var last usage
-	for i, s := range l {
-		now := pick(s.groups[group])
-		if i > 0 {
-			rate := float64(max(0, now.writes-last.writes)) / s.at.Sub(l[i-1].at).Seconds()
-			if i == 1 || rate < w[placement.Writes] {
-				w[placement.Writes] = rate
-			}
-		}
-		last = now
+	first, last := l[0], l[len(l)-1]
+	now := pick(last.groups[group])
+	if w[placement.Bytes], w[placement.Rows] = float64(now.bytes), float64(now.rows); len(l) > 1 {
+		w[placement.Writes] = float64(max(0, now.writes-pick(first.groups[group]).writes)) / last.at.Sub(first.at).Seconds()
 	}
-	w[placement.Bytes], w[placement.Rows] = float64(last.bytes), float64(last.rows)
 	return w
 }
 
@@ -207,6 +220,29 @@ func (l surveys) weighUnit(u cluster.Unit) placement.Weight {
 	})
 }
 
+func (l surveys) bytesOf(units []cluster.Unit) (bytes float64) {
+	for _, u := range units {
+		bytes += l.weighUnit(u)[placement.Bytes]
+	}
+	return bytes
+}
+
+// clientOf returns the node that sends most of the writes to some units, or 0 if none does.
+func (l surveys) clientOf(units []cluster.Unit) schema.NodeID {
+	writes, all := map[schema.NodeID]float64{}, 0.0
+	for _, u := range units {
+		rate := l.weighUnit(u)[placement.Writes]
+		writes[l[len(l)-1].groups[u.Group].clients[u.Shards[0].Table]] += rate
+		all += rate
+	}
+	for node, count := range writes {
+		if 2*count > all {
+			return node
+		}
+	}
+	return 0
+}
+
 // weighGroups returns the data groups of the view with which the last survey was taken.
 func (l surveys) weighGroups(view *cluster.View) (groups []placement.WeighedGroup) {
 	for _, g := range view.Groups()[1:] {
@@ -215,7 +251,7 @@ func (l surveys) weighGroups(view *cluster.View) (groups []placement.WeighedGrou
 		load, _ := l.load(last.leader)
 		groups = append(groups, placement.WeighedGroup{
 			ID: g.ID, Leader: last.leader, Weight: w, TakesShards: g.State == cluster.GroupOpen && view.FullNode(g.ID) == 0,
-			HasSpareCores: load < fullLoad,
+			Load: load,
 		})
 	}
 	return groups

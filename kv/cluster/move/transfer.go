@@ -92,6 +92,25 @@ func (t *transfer) begin(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	m := &t.record
+	if err := t.register(ctx); err != nil {
+		return err
+	}
+	t.reported = time.Now()
+	defer t.opts.AtStage(Exporting)
+	return t.call(ctx, m.From, methodExport, &step{id: m.ID}, func(r *wire.Reader) { t.token = [2]uint64{r.Uint(), r.Uint()} })
+}
+
+// register gives the move its ID, and tells the metadata and both groups.
+func (t *transfer) register(ctx context.Context) (err error) {
+	if t.beginning.Acquire(ctx, 1) != nil {
+		return context.Cause(ctx)
+	}
+	defer t.beginning.Release(1)
+	m := &t.record
+	if m.ID, err = t.opts.DB.Now(ctx); err != nil {
+		return err
+	}
+	t.running.Store(m.ID, nil)
 	if err := t.opts.Cluster.BeginMove(ctx, m); err != nil {
 		return err
 	}
@@ -99,12 +118,7 @@ func (t *transfer) begin(ctx context.Context) error {
 	if err := t.call(ctx, m.To, methodBegin, &step{id: m.ID, phase: replica.MoveReceiving, shards: m.Shards}, nil); err != nil {
 		return err
 	}
-	if err := t.call(ctx, m.From, methodBegin, &step{id: m.ID, phase: replica.MoveSending, shards: m.Shards}, nil); err != nil {
-		return err
-	}
-	t.reported = time.Now()
-	defer t.opts.AtStage(Exporting)
-	return t.call(ctx, m.From, methodExport, &step{id: m.ID}, func(r *wire.Reader) { t.token = [2]uint64{r.Uint(), r.Uint()} })
+	return t.call(ctx, m.From, methodBegin, &step{id: m.ID, phase: replica.MoveSending, shards: m.Shards}, nil)
 }
 
 // lockWriters locks a table against writers, and returns since when they have been waiting. Before each

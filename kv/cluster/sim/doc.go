@@ -17,7 +17,7 @@
 // a real etcd cannot run in simulated time.
 //
 // The clients of such a cluster use any node. They cover statements with and without locks, all
-// isolation levels, savepoints, staged writes, segments, locks by key (keylock_test.go), and provisional and
+// isolation levels, savepoints, staged writes, segments, locks by key (keylock_test.go), reads from followers (follower_test.go), and provisional and
 // forwarded statements (provisional_test.go), for which some worlds keep the table in one group. Half of their
 // transactions are lent to other nodes where they can be (loan_test.go).
 // Three in five of these worlds collect old versions, so the final check knows fewer commit timestamps.

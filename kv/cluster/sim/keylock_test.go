@@ -18,6 +18,9 @@ import (
 
 // begin begins a statement as package statement does.
 func (r *runner) begin(a action) error {
+	if r.follows && (a == readOne || a == readAll) {
+		r.x.Snapshot.ExpectQuery(&txn.Query{Tables: []*schema.Table{r.table}})
+	}
 	if !r.byKey || a != write && a != scribble {
 		return r.x.Statement(r.ctx)
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,7 +60,7 @@ func (w *world) move(u cluster.Unit, to schema.GroupID) error {
 		return errors.New("the manager has no coordinator")
 	}
 	defer c.users.Done()
-	err := c.mover.Move(c.ctx, u, to, cluster.MoveRequested)
+	err := c.mover.MoveSmall(c.ctx, u, to, cluster.MoveRequested)
 	if err == nil {
 		w.count(&w.ShardMoves)
 	} else {
@@ -81,7 +82,7 @@ func (w *world) leaveManager() {
 	w.t.Fatal("the manager leads all groups")
 }
 
-// moveShards moves random units until stop is closed. It lingers between the steps, so that writes
+// moveShards moves random units, one or two at a time, until stop is closed. It lingers between the steps, so that writes
 // and faults fall there.
 func (w *world) moveShards(rng *rand.Rand, stop <-chan struct{}) {
 	w.stageHook.Store(new(func(move.Stage) {
@@ -95,10 +96,13 @@ func (w *world) moveShards(rng *rand.Rand, stop <-chan struct{}) {
 			return
 		case <-time.After(time.Duration(rng.IntN(300)) * time.Millisecond):
 		}
-		if units := w.units(); len(units) > 0 {
+		var moves sync.WaitGroup
+		for units, n := w.units(), 1+rng.IntN(2); len(units) > 0 && n > 0; n-- {
 			u := units[rng.IntN(len(units))]
-			_ = w.move(u, (u.Group+schema.GroupID(rng.IntN(int(w.groups)-1)))%w.groups+1) // the checks judge what it has done
+			to := (u.Group+schema.GroupID(rng.IntN(int(w.groups)-1)))%w.groups + 1
+			moves.Go(func() { _ = w.move(u, to) }) // the checks judge what it has done
 		}
+		moves.Wait()
 	}
 }
 

@@ -52,7 +52,7 @@ type mutant struct {
 	edits []edit
 }
 
-var allMutants = slices.Concat(protocolMutants, statementMutants, scheduledMutants, listMutants, copyMutants, headMutants)
+var allMutants = slices.Concat(protocolMutants, statementMutants, followerMutants, scheduledMutants, listMutants, copyMutants, headMutants)
 
 var protocolMutants = []mutant{
 	{"a late commit hides a stored version", directoryModel, []edit{

@@ -36,6 +36,9 @@ func (w *world) session(rng *rand.Rand, stop <-chan struct{}) {
 			w.autocommit(w.nodes[rng.IntN(len(w.nodes))], []action{readOne, readAll, write, write}[rng.IntN(4)], byte(rng.IntN(2*hotRows)))
 			continue
 		}
+		if rng.IntN(4) == 0 {
+			w.transact(rng, browse(rng))
+		}
 		w.transact(rng, func(r *runner) (fate, error) { return r.try(rng) })
 	}
 }
@@ -203,12 +206,14 @@ type runner struct {
 	restarts int
 	// lends has other nodes run the statements, where they can.
 	lends bool
+	// follows lets the statements that only read use the followers on the node.
+	follows bool
 }
 
 // try runs a random transaction. It uses each row in one step at most.
 func (r *runner) try(rng *rand.Rand) (fate, error) {
 	ctx := r.ctx
-	r.byKey, r.lends = r.t.n%3 > 0, r.t.n%2 == 0
+	r.byKey, r.lends, r.follows = r.t.n%3 > 0, r.t.n%2 == 0, r.t.n%5 > 1
 	for i, k := range rng.Perm([]int{rows, rows, hotRows}[rng.IntN(3)])[:1+rng.IntN(4)] {
 		a := []action{readOne, lock, write, write, write}[rng.IntN(5)]
 		if i == 0 {

@@ -80,7 +80,7 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 		err = l.refuseLateParts(w.shards)
 	}
 	if err == nil {
-		err = l.room(a, &w)
+		err = l.room(a, &w, cmp.Or(r.Client, r.Txn.Node()))
 	}
 	if err != nil {
 		l.giveBack(a)
@@ -186,7 +186,7 @@ func (l *leader) validateSet(k *rowstore.Lookup, of *writes, ws []byte) error {
 
 // room checks that the shards take writes and have been promised the inserts; mu is
 // held.
-func (l *leader) room(a *admitted, w *writes) error {
+func (l *leader) room(a *admitted, w *writes, client schema.NodeID) error {
 	for _, u := range w.shards {
 		id := u.id
 		s := l.g.m.shards.use(id)
@@ -196,7 +196,7 @@ func (l *leader) room(a *admitted, w *writes) error {
 		if l.g.Moves().readOnly(id) {
 			return ErrMoving
 		}
-		s.countWrites(1 + u.inserts/rowsPerWrite)
+		s.countWrites(1+u.inserts/rowsPerWrite, client)
 		s.rowWrites += u.ids.writes + u.ids.parts*(PartWrites-1)
 		if s.maxRows == 0 {
 			continue

@@ -213,7 +213,7 @@
 //
 // # Limits
 //
-// A Group serves requests only on its leader and does not forward them; package route finds the
+// Apart from the reads of follower.go, a Group serves requests only on its leader, and does not forward them; package route finds the
 // leader. Locks that no prepare record covers are lost with the leader's term, even in an orderly
 // transfer. A commit that depends on such locks lists them in DecideRequest.Held.
 //

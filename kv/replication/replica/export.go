@@ -82,7 +82,7 @@ type Page struct {
 	MayRest bool
 }
 
-// Export begins to read a move that is in the phase MoveSending. The group's previous Export fails.
+// Export begins to read a move that is in the phase MoveSending.
 func (mv Mover) Export(ctx context.Context, id schema.Timestamp, o ExportOptions) (*Export, error) {
 	g := mv.g
 	l, err := g.current(ctx)
@@ -94,9 +94,7 @@ func (mv Mover) Export(ctx context.Context, id schema.Timestamp, o ExportOptions
 		return nil, fmt.Errorf("%w: group %d is not sending it", ErrMoveStep, g.id)
 	}
 	x := &Export{Token: [2]uint64{l.term, g.h.proposals.Add(1)}, l: l, opts: o, tap: &tap{move: v}}
-	if old := g.m.tap.Swap(x.tap); old != nil {
-		old.fail("another one has begun")
-	}
+	g.m.changeTaps(func(taps []*tap) []*tap { return append(taps, x.tap) })
 	if err := x.nextSnapshot(ctx); err != nil {
 		return nil, errors.Join(err, x.Close())
 	}
@@ -314,7 +312,7 @@ func (l *leader) isWritten(v *Move) bool {
 
 // Close releases the Export.
 func (x *Export) Close() error {
-	x.l.g.m.tap.CompareAndSwap(x.tap, nil)
+	x.l.g.m.changeTaps(func(taps []*tap) []*tap { return slices.DeleteFunc(taps, func(t *tap) bool { return t == x.tap }) })
 	return x.closeSnapshot()
 }
 

@@ -62,7 +62,8 @@ type Group struct {
 	smallCommitAt atomic.Int64
 	debts         followerDebts
 
-	reliance reliance
+	reliance   reliance
+	completion completion
 }
 
 // openGroup recovers a group: its state from the data store, its log behind it.

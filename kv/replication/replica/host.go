@@ -238,6 +238,7 @@ type Host struct {
 	stopped   chan struct{} // closed when no goroutine of the Host runs
 
 	movesBegun atomic.Uint64
+	drops      atomic.Uint64
 }
 
 // Open recovers the groups from the stores, creates those that are new, campaigns

@@ -83,6 +83,8 @@ type TableLoad struct {
 	Version uint64
 	// Unflushed estimates how many of the Bytes are only in memory and in the log.
 	Unflushed int64
+	// Client is the node whose clients have lately sent over two thirds of the writes, or 0.
+	Client schema.NodeID
 }
 
 // Tables describes a table, or all tables for 0, in order. Its cost does not grow with their shards.
@@ -93,7 +95,7 @@ func (g *Group) Tables(table schema.TableID) []TableLoad {
 	loads := make([]TableLoad, len(tables))
 	_, ended := g.m.data.Flushes()
 	for i, t := range tables {
-		loads[i] = TableLoad{ShardLoad{t.pages[0].first, t.bytes, t.rows, t.writes}, t.count, t.version, t.growth.unflushed(ended)}
+		loads[i] = TableLoad{ShardLoad{t.pages[0].first, t.bytes, t.rows, t.writes}, t.count, t.version, t.growth.unflushed(ended), t.clients.winner()}
 	}
 	for _, v := range g.Moves() {
 		i, ok := findTable(tables, v.table())
@@ -115,7 +117,33 @@ func (g *Group) OwnTables(table schema.TableID) []TableLoad {
 	return slices.DeleteFunc(g.Tables(table), func(t TableLoad) bool { return t.Shards == 0 })
 }
 
-func (s *shard) countWrites(n int64) {
+func (s *shard) countWrites(n int64, client schema.NodeID) {
 	s.writes += n
 	s.page.table.writes += n
+	s.page.table.clients.add(client)
+}
+
+// clientVote finds the node that sends most of a table's transactions, without a count for each node. A transaction
+// of the candidate adds one to its lead, and any other takes two, so only a share above two thirds makes it grow.
+type clientVote struct {
+	candidate schema.NodeID
+	lead      int8
+}
+
+// maxVoteLead bounds how long it takes to notice that the clients have moved.
+const maxVoteLead = 32
+
+func (v *clientVote) add(client schema.NodeID) {
+	if v.candidate == client {
+		v.lead = min(v.lead+1, maxVoteLead)
+	} else if v.lead -= 2; v.lead < 0 {
+		*v = clientVote{client, 1}
+	}
+}
+
+func (v *clientVote) winner() schema.NodeID {
+	if v.lead < maxVoteLead/2 {
+		return 0
+	}
+	return v.candidate
 }

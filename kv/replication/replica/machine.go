@@ -57,9 +57,10 @@ type machine struct {
 	// highest is raised to a commit's timestamp before its versions are applied. It starts at 0 in each process.
 	highest atomic.Uint64
 	watches indexWatches
-	// moves is replicated state that scans read without mu. tap is that of the running Export, or nil.
+	// moves is replicated state that scans read without mu. taps are those of the running Exports;
+	// they change under mu too.
 	moves      atomic.Pointer[Moves]
-	tap        atomic.Pointer[tap]
+	taps       atomic.Pointer[[]*tap]
 	movesBegun *atomic.Uint64 // the host's
 	// ownRows is set in a machine without a Host.
 	ownRows *rowstore.Store
@@ -70,6 +71,8 @@ type machine struct {
 	resolved resolvedSet
 	// toldHorizons are those of the last cmdCollect: what commits at or below them is applied.
 	toldHorizons Horizons
+	// advanced, unless nil, is closed when applied grows. It is guarded by mu.
+	advanced chan struct{}
 
 	// The applier's own.
 	nextFeed feedState // feed with the current entry
@@ -347,6 +350,9 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 // command adds the effects of a command to m.batch and returns what publishes them
 // in memory, nil if there are none.
 func (m *machine) command(index uint64, cmd command, body []byte, res *result) (func(), error) {
+	if m.group != nil && (cmd == cmdDropTable || cmd == cmdDropShards || cmd == cmdDropIndex) {
+		m.group.h.drops.Add(1)
+	}
 	switch cmd {
 	case cmdCommit:
 		return m.commit(index, body, res)
@@ -437,6 +443,10 @@ func (m *machine) finish(index, term uint64, publish func()) error {
 	m.applied, m.appliedTerm, m.feed = index, term, m.nextFeed
 	m.publishShards()
 	publish()
+	if m.advanced != nil {
+		close(m.advanced)
+		m.advanced = nil
+	}
 	return nil
 }
 

@@ -239,8 +239,10 @@ func (m *machine) endMove(id schema.Timestamp, v *Move, keep bool, horizon schem
 		return nil, err
 	}
 	err := m.rows.ForgetPast(horizon, movesEnded, horizon) // before any row goes (I10)
-	if t := m.tap.Load(); t != nil && t.move.ID == id {
-		t.fail("it has ended")
+	for _, t := range m.tapList() {
+		if t.move.ID == id {
+			t.fail("it has ended")
+		}
 	}
 	var gone []schema.ShardID
 	if !keep || v.Phase == MoveReceiving {

@@ -88,7 +88,7 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) (err error) {
 		raise(&m.highest, ts)
 	}
 	err = m.rows.BeginSet(ws)
-	it, export := mvcc.ReadWrites(ws), m.tap.Load()
+	it, taps := mvcc.ReadWrites(ws), m.tapList()
 	for err == nil && it.Next() {
 		w := &it.Write
 		if w.Kind == mvcc.Record {
@@ -102,8 +102,8 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) (err error) {
 			continue
 		}
 		s.noteTimes(it, ts)
-		if export != nil {
-			export.add(w, ts)
+		for _, t := range taps {
+			t.add(w, ts)
 		}
 		if !m.isWritingAhead {
 			m.watches.report(w)

@@ -7,8 +7,8 @@ import (
 )
 
 // commitNotices picks out the appends that only tell a follower the new commit index. With their answers
-// they are half of Raft's messages. Nobody reads from a follower, so it can wait for the next append or
-// heartbeat, which has that index too. Raft tolerates the loss of any message. The worker owns this.
+// they are half of Raft's messages. A follower can wait for the next append or heartbeat, which has that index
+// too, because its readers ask for a notice (MarkFor). Raft tolerates the loss of any message. The worker owns this.
 type commitNotices struct {
 	// lastUrgent is the last entry that followers should apply at once. Elections depend on the entries
 	// that change the members or begin a term, and the recovery of a group on those that move shards.

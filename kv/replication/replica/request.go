@@ -75,6 +75,8 @@ type Write struct {
 	WriteSet []byte
 	// Tables lists the tables written, for the Guard.
 	Tables []TableVersion
+	// Client is the node of the client, if that is not the transaction's. It only guides moves, and is not sent to other nodes.
+	Client schema.NodeID
 }
 
 // CommitRequest asks a group to commit a transaction that wrote nowhere else.

@@ -41,6 +41,7 @@ type tableShards struct {
 	pages               []*shardPage // sorted; none is empty
 	count               int
 	rows, bytes, writes int64
+	clients             clientVote
 	// lastTS is at or above that of every shard.
 	lastTS  schema.Timestamp
 	version uint64

@@ -148,6 +148,7 @@ func (d *driver) install(m *pb.Message) error {
 	if err := g.log.BeginInstall(meta); err != nil {
 		return err
 	}
+	g.h.drops.Add(1)
 	err := g.m.rows.Install(func() error {
 		from, to := keys.GroupBounds(g.id)
 		if err := s.files.Install(context.Background(), from, to); err != nil {

@@ -154,7 +154,23 @@ func (t *tap) fail(why string) {
 
 // failExport fails the export of shards that lose keys other than by a write.
 func (m *machine) failExport(ids []schema.ShardID) {
-	if t := m.tap.Load(); t != nil && slices.ContainsFunc(ids, t.move.has) {
-		t.fail("a shard or an index has been dropped")
+	for _, t := range m.tapList() {
+		if slices.ContainsFunc(ids, t.move.has) {
+			t.fail("a shard or an index has been dropped")
+		}
 	}
+}
+
+func (m *machine) tapList() []*tap {
+	if list := m.taps.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// changeTaps replaces the list by what edit makes of a copy, because the applier reads it without a lock.
+func (m *machine) changeTaps(edit func([]*tap) []*tap) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.taps.Store(new(edit(slices.Clone(m.tapList()))))
 }

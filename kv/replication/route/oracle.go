@@ -52,7 +52,7 @@ type Oracle struct {
 	// highest that the leader has confirmed.
 	wanted, announced atomic.Int64
 
-	batches batch.Queue[stampBatch]
+	batches, markedBatches batch.Queue[stampBatch]
 	// follower selects the voter that askFollower asks.
 	follower atomic.Uint32
 	mu       sync.Mutex // guards changes of local
@@ -70,6 +70,9 @@ type stampBatch struct {
 	// wantsVouched is set if a caller of NowVouched has joined, and vouched is the result for those.
 	wantsVouched bool
 	vouched      *replica.Vouched
+	// followers and placement are the arguments of NowMarked.
+	followers []*replica.Group
+	placement int64
 
 	first schema.Timestamp
 	rev   int64
@@ -84,6 +87,7 @@ func (r *Router) NewOracle(o OracleOptions) *Oracle {
 	oracle.remove = []func(){
 		r.Handle(Reading(methodStamp), oracle.serve),
 		r.Handle(Reading(methodStampWitnessed), oracle.serveWitnessed),
+		r.Handle(Reading(methodStampMarked), oracle.serveMarked),
 		r.Handle(repeatable(methodBook), oracle.serveBook),
 		r.Handle(Reading(methodUpdateBooking), oracle.serveUpdateBooking),
 		r.Handle(Reading(methodBefore), oracle.serveBefore),
@@ -132,17 +136,23 @@ func (o *Oracle) stamp(ctx context.Context, g *replica.Group, n int, seen int64)
 }
 
 func (o *Oracle) serve(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	_, err := o.answer(ctx, g, in, out)
+	return err
+}
+
+// answer serves the end of a request for timestamps, and returns the last of them.
+func (o *Oracle) answer(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (last schema.Timestamp, err error) {
 	n, seen := int(in.UintMax(tso.MaxBatch)), int64(in.UintMax(math.MaxInt64))
 	if n == 0 || g.ID() != schema.SystemGroup {
 		in.Fail("invalid request for timestamps")
 	}
 	if err := in.Done(); err != nil {
-		return err
+		return 0, err
 	}
 	first, rev, err := o.stamp(ctx, g, n, seen)
 	out.Uint(uint64(first))
 	out.Int(rev)
-	return err
+	return first + schema.Timestamp(n-1), err
 }
 
 func (o *Oracle) seen() int64 { return max(o.opts.Seen(), o.wanted.Load()) }
@@ -171,11 +181,17 @@ func (o *Oracle) now(ctx context.Context, n int, wantsVouched bool) (schema.Time
 		o.run(ctx, &b)
 		return b.first, b.rev, b.vouched, b.err
 	}
+	return o.share(ctx, &o.batches, n, func(b *stampBatch) { b.wantsVouched = b.wantsVouched || wantsVouched })
+}
+
+// share gets n timestamps from the next call of a queue. join adds the caller's other wishes to that call.
+func (o *Oracle) share(ctx context.Context, queue *batch.Queue[stampBatch], n int, join func(*stampBatch)) (schema.Timestamp, int64, *replica.Vouched, error) {
 	for {
 		var offset int
-		b, err := o.batches.Do(ctx, func(b *stampBatch) (isFull bool) {
+		b, err := queue.Do(ctx, func(b *stampBatch) (isFull bool) {
 			offset = b.count
-			b.count, b.wantsVouched = b.count+n, b.wantsVouched || wantsVouched
+			b.count += n
+			join(b)
 			return b.count > maxShared
 		}, func(b *stampBatch) { o.run(ctx, b) })
 		if err != nil {
@@ -193,7 +209,7 @@ func (o *Oracle) run(ctx context.Context, b *stampBatch) {
 	defer func() { b.abandoned = b.err != nil && ctx.Err() != nil }()
 	seen := o.seen()
 	if b.wantsVouched {
-		if led := o.ledGroups(); len(led) > 0 {
+		if led := o.ledGroups(); len(led)+len(b.followers) > 0 {
 			o.runVouched(ctx, b, seen, led)
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/batch"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/schema"
@@ -111,6 +112,7 @@ type Group struct {
 	askedAt time.Time
 	// isSilent says that the last check of references has had no answer, and isProbing that another is under way.
 	isSilent, isProbing atomic.Bool
+	marks               batch.Queue[markBatch]
 }
 
 // leadership names the leader of a term. The zero value means that none is known.

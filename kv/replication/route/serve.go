@@ -36,6 +36,7 @@ func (r *Router) serve() {
 		r.Handle(repeatable(methodOpenShards), serveOpenShards),
 		r.Handle(Reading(methodBarrier), serveBarrier),
 		r.Handle(Reading(methodTableBarrier), serveTableBarrier),
+		r.Handle(repeatable(methodMark), serveMark),
 		r.Handle(Reading(methodLastCommit), serveLastCommit),
 	}
 }

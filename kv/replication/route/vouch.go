@@ -43,13 +43,28 @@ func (o *Oracle) runVouched(ctx context.Context, b *stampBatch, seen int64, led 
 		})
 	}
 	if system == nil || o.group.Moved(b.err) {
-		b.err = o.group.Call(ctx, Reading(methodStampWitnessed), func(w *wire.Writer) {
+		method := methodStampWitnessed
+		if len(b.followers) > 0 {
+			method = methodStampMarked
+		}
+		b.err = o.group.Call(ctx, Reading(method), func(w *wire.Writer) {
+			if len(b.followers) > 0 {
+				wire.WriteList(w, b.followers, func(g *replica.Group) {
+					w.Uint(uint64(g.ID()))
+					writeFollower(w, g)
+				})
+			}
 			writeGroups(w, led)
 			w.Len(b.count)
 			w.Uint(uint64(seen))
 		}, func(r *wire.Reader) {
 			b.first, b.rev = ReadTimestamp(r), r.Int()
 			witnesses = readWitnesses(r, len(led))
+			for _, g := range b.followers {
+				if mark := readMark(r); r.Err() == nil {
+					g.Expect(mark, b.first+schema.Timestamp(b.count-1), b.placement)
+				}
+			}
 		})
 	}
 	if b.err != nil || witnesses == nil {

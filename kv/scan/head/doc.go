@@ -26,7 +26,7 @@
 //   - H2: a scan uses a head after its barrier and after decoding the tail, at or above the timestamps of
 //     the load and of all runs, and with the base that the head names. copies.Shard.Head has the rule.
 //   - H3: whatever changes the shard's rows other than by a commit breaks the tail: retention, moves, merges
-//     and Raft snapshots. So does a write on a follower. A scan with another codec drops the head.
+//     and Raft snapshots. A scan with another codec drops the head.
 //     Dropping a head is always safe.
 //   - H4: heads and tails share the budget store.SortedRows. A tail that does not fit breaks.
 //   - H5: a write hides all earlier versions of its key, for readers at or above its commit. Locks order the

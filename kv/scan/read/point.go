@@ -30,6 +30,8 @@ type Point struct {
 	Placement int64
 	// Vouched has the leaders on the coordinator's node that need no confirmation, or is nil. It is not encoded.
 	Vouched *Vouched
+	// UsesFollowers lets the followers on the coordinator's node serve the read. It is not encoded either.
+	UsesFollowers bool
 }
 
 // Vouched lists the leaders on this node for which the reader answers: each has been confirmed in

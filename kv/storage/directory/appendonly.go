@@ -7,7 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Nobody reads from a follower, so it need not keep a queue's versions in memory. An append-only shard
+// Only its leader leases from a queue, so a follower need not keep the versions in memory. An append-only shard
 // writes its pages and does nothing else. It learns from the leader's checkpoints which pages it can
 // delete (checkpoint.go). Before anything else happens to the shard, it is rebuilt: its pages are
 // replayed, as they are after a restart.
@@ -46,6 +46,16 @@ func (d *Directory) AppendedBytes() int64 { return d.appended.Load() }
 
 // HasAppendOnly reports whether a reader of the group might have to wait for a rebuild. It needs no lock.
 func (j *Journal) HasAppendOnly() bool { return j.appendOnly.Load() > 0 }
+
+// IsAppendOnly is HasAppendOnly for the readers of one table. It may also be true because of another table.
+func (j *Journal) IsAppendOnly(table schema.TableID) bool {
+	return j.appendOnlyOf[int(table)%len(j.appendOnlyOf)].Load() > 0
+}
+
+func (j *Journal) countAppendOnly(table schema.TableID, added int32) {
+	j.appendOnly.Add(added)
+	j.appendOnlyOf[int(table)%len(j.appendOnlyOf)].Add(added)
+}
 
 // appendLimit returns how long the shard's journal may be while it is append-only.
 func (s *Shard) appendLimit() int64 {
@@ -89,7 +99,7 @@ func (s *Shard) beginAppendOnly(horizon schema.Timestamp) error {
 	s.clear()
 	s.mu.Unlock()
 	s.account()
-	s.j.appendOnly.Add(1)
+	s.j.countAppendOnly(s.id.Shard.Table, 1)
 	s.countAppended()
 	return nil
 }
@@ -98,7 +108,7 @@ func (s *Shard) beginAppendOnly(horizon schema.Timestamp) error {
 func (s *Shard) endAppendOnly() {
 	if a := s.appendOnly; a != nil {
 		s.j.d.appended.Add(-a.counted)
-		s.j.appendOnly.Add(-1)
+		s.j.countAppendOnly(s.id.Shard.Table, -1)
 		s.appendOnly = nil
 		s.storeChanged()
 	}

@@ -63,7 +63,7 @@
 //
 // # Followers
 //
-// Keeping the trees takes half of a follower's time, and nobody reads them. So the leader of a queue sends
+// Keeping the trees takes half of a follower's time, and a queue's readers can use its leader. So the leader of a queue sends
 // checkpoints through the log. A checkpoint names a timestamp, the cut, and lists the versions at or
 // below it that are still live (checkpoint.go). A follower stores those, and deletes the pages that have
 // no version above the cut (follow.go). Its shard is append-only: it has no trees, and gets no maintenance.

@@ -55,6 +55,8 @@ type Journal struct {
 	closed  bool
 	// corrupt and appendOnly are the numbers of such shards.
 	corrupt, appendOnly atomic.Int32
+	// appendOnlyOf divides the latter by table. Tables share its slots.
+	appendOnlyOf [251]atomic.Int32
 
 	batch  *store.Batch    // nil while nothing waits
 	it     *store.Iterator // nil until it is needed; apply closes it

@@ -254,7 +254,7 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 	if !s.storedKeysOf(newest.key()).filter.mayHave(newest.key()) {
 		return 0, nil
 	}
-	s.Missed(SeekWork) // a follower has no readers that would make it load the shard
+	s.Missed(SeekWork) // a follower may have no readers that would make it load the shard
 	it, err := j.iter()
 	if err != nil {
 		return 0, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/kv/storage/directory"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // With the leader's checkpoints, a follower only appends to the journal of a queue (package directory). The
@@ -57,6 +58,9 @@ func (g *Group) ApplyCheckpoint(piece []byte) (err error) {
 
 // NeedsRebuild reports whether a reader might have to wait, because checkpoints have been applied.
 func (g *Group) NeedsRebuild() bool { return g.journal.HasAppendOnly() }
+
+// IsAppendOnly is NeedsRebuild for the readers of one storage.
+func (g *Group) IsAppendOnly(storage schema.TableID) bool { return g.journal.IsAppendOnly(storage) }
 
 // BeginRebuild starts to make the group ready for readers. The caller holds Lock.
 func (g *Group) BeginRebuild() { g.journal.BeginRebuild() }

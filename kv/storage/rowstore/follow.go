@@ -10,7 +10,7 @@ import (
 
 // Follow passes a shard's further writes to a tail, and returns a snapshot with all earlier ones, which is
 // to be read at asOf. That is not below at, the timestamp of a running scan. The snapshot is nil if this
-// node does not lead the shard, or the shard has had no commit.
+// node lacks the shard, or the shard has had no commit.
 func (s *Store) Follow(group schema.GroupID, id schema.ShardID, tail *copies.Tail, at schema.Timestamp) (_ *mvcc.View, asOf schema.Timestamp) {
 	g := s.group(group)
 	if g == nil {
@@ -20,7 +20,7 @@ func (s *Store) Follow(group schema.GroupID, id schema.ShardID, tail *copies.Tai
 	g.Lock()
 	defer g.Unlock()
 	info, ok := g.owner.Describe(id)
-	if !ok || info.Newest == 0 || g.owner.IsFollower() || g.tails == nil {
+	if !ok || info.Newest == 0 || g.tails == nil {
 		return nil, 0
 	}
 	for other, t := range g.tails {
@@ -42,9 +42,9 @@ func (s *Store) CountRows(group schema.GroupID, id schema.ShardID) int64 {
 	return info.Rows
 }
 
-// addToTail passes a write to the tail of its shard, if there is one. A follower has no readers.
+// addToTail passes a write to the tail of its shard, if there is one.
 func (g *Group) addToTail(w *mvcc.Write, ts schema.Timestamp) {
-	if t := g.tails[w.Shard]; t != nil && (g.owner.IsFollower() || !t.Add(w, ts)) {
+	if t := g.tails[w.Shard]; t != nil && !t.Add(w, ts) {
 		g.breakTail(w.Shard)
 	}
 }

@@ -34,6 +34,7 @@ func TestFollow(t *testing.T) {
 		}, 9, 0)
 	}
 
+	o.isFollower = true // which has readers too
 	tail := follow(3, 5)
 	apply(write)
 	writes := tail.Take(nil)
@@ -47,11 +48,6 @@ func TestFollow(t *testing.T) {
 		"retention":    func() { apply(func(o *testOwner) error { return o.Drop([]schema.ShardID{id}, nil) }) },
 		"a merge":      func() { apply(func(o *testOwner) error { return o.Import(row, nil) }) },
 		"a snapshot":   func() { require.NoError(t, o.Install(isReady)) },
-		"a write on a follower": func() {
-			o.isFollower = true
-			apply(write)
-			o.isFollower = false
-		},
 	} {
 		tail := follow(7, 7)
 		change()

@@ -25,7 +25,7 @@ type Owner interface {
 	InUse(schema.ShardID) *Shard
 	// BetweenEntries has the writer call f soon, unless it stops first.
 	BetweenEntries(f func())
-	// IsFollower reports whether another replica serves the reads.
+	// IsFollower reports whether another replica validates the writes.
 	IsFollower() bool
 	// Withheld lists the commits whose versions are stored but not published. It is called after loading.
 	Withheld() []schema.Timestamp

@@ -166,7 +166,7 @@ func (g *Group) addToStore(s *Shard, w *mvcc.Write, ts schema.Timestamp, isSmall
 		}
 	}
 	// Changes of rows cost less in a journal, and so do batches of scattered keys, as when a queue fills.
-	// Followers have no readers, so only such writes make their shards busy. Each commit counts once.
+	// A follower may have no readers, so such writes make its shards busy too. Each commit counts once.
 	if s.countedTS != ts && !g.bulk.bypassesJournal(0) &&
 		(w.Kind.Tombstone() || w.Check == mvcc.Unchanged || !isSmall && isNewPrimaryKey(w) && (s.pending.isInside || !s.hasTop || s.newest == 0)) {
 		seeks := 1

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -39,7 +40,9 @@ func (r *Reader) openIndex(ctx context.Context) error {
 	if r.isEmpty {
 		return nil
 	}
-	t, err := r.conn.Snapshot(ctx)
+	// The tables of the last request are the best guess, because only the snapshot shows the present ones.
+	expected := cmp.Or(r.store.lastQuery.Load(), new(txn.Query))
+	t, err := r.conn.Snapshot(ctx, expected)
 	if err != nil {
 		return err
 	}
@@ -57,6 +60,9 @@ func (r *Reader) openIndex(ctx context.Context) error {
 		if _, expires := table.TTL(); expires || table.Partitioning != nil || table.Since > t.Snapshot.ReadTS() || !r.conn.MaySelect(table) {
 			return nil
 		}
+	}
+	if tables := []*schema.Table{l.series, l.samples}; !slices.Equal(expected.Tables, tables) {
+		r.store.lastQuery.Store(&txn.Query{Tables: tables})
 	}
 	r.hidesSeries, r.hidesSamples = r.conn.IsRestricted(l.series), r.conn.IsRestricted(l.samples)
 	r.index = &seriesindex.Snapshot{Index: r.store.index, Postpone: r.postpone, Source: &indexSource{r.conn, t, l, t.Snapshot.ShardsRev(l.series), t.Snapshot.ShardsRev(l.samples)}}

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/prom/seriesindex"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
@@ -63,6 +64,7 @@ type Store struct {
 	// lastCheck is the last check of checkVersion that has passed, or nil.
 	lastCheck  atomic.Pointer[versionCheck]
 	lastLayout atomic.Pointer[knownLayout]
+	lastQuery  atomic.Pointer[txn.Query]
 	// reads is canceled by StopReads.
 	reads     context.Context
 	stopReads context.CancelCauseFunc

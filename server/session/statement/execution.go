@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -188,14 +189,17 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	return e.root.Open(q)
 }
 
-func countScans(n physical.Node) (scans int) {
-	if _, ok := n.(*physical.Scan); ok {
-		scans++
+func countScans(n physical.Node) int { return len(appendScanned(nil, n)) }
+
+// appendScanned appends the table of each scan in a plan.
+func appendScanned(tables []*schema.Table, n physical.Node) []*schema.Table {
+	if s, ok := n.(*physical.Scan); ok {
+		tables = append(tables, s.Table)
 	}
 	for _, in := range n.Inputs() {
-		scans += countScans(in)
+		tables = appendScanned(tables, in)
 	}
-	return scans
+	return tables
 }
 
 // Next returns the next batch, or nil at the end.

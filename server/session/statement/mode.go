@@ -12,6 +12,8 @@ type mode struct {
 	keys     txn.KeyTiming
 	// isRetried is txn.Locking.CallerRetries.
 	isRetried bool
+	// usesFollowers lets the statement read from the replicas on this node; see txn.Query.
+	usesFollowers bool
 }
 
 // snapshotSource says where the snapshot of a statement comes from. Package txn falls back on a new
@@ -66,6 +68,8 @@ const (
 	repeatable
 	// locksOneRow means that the plan is lock.Keyed.
 	locksOneRow
+	// onlyReads means that the plan neither writes nor locks rows, and that the cluster has followers for it.
+	onlyReads
 )
 
 func (f facts) has(all facts) bool { return f&all == all }
@@ -78,14 +82,14 @@ func (f facts) when(condition bool) facts {
 	return 0
 }
 
-// chooseMode decides where a statement's snapshot comes from, when it locks its rows and when its keys are checked.
+// chooseMode decides where a statement's snapshot comes from, which replicas it reads, when it locks its rows and when its keys are checked.
 // A fact that is missing never makes the mode unsafe, except for hasRead and needsTimestamp, which matter only for
 // the snapshot.
 func chooseMode(f facts) mode {
 	if f.has(noShortcuts) {
-		return mode{}
+		return mode{usesFollowers: f.has(onlyReads)}
 	}
-	m := mode{isRetried: f.has(retried)}
+	m := mode{isRetried: f.has(retried), usesFollowers: f.has(onlyReads)}
 	if !f.has(alone) {
 		// Later statements build on this one, so it has to know at once that its rows and keys are its own.
 		if f.has(locksOneRow | ownsSnapshot) {
@@ -122,7 +126,8 @@ func (r *Runner) txFacts() facts {
 // modeOf returns the mode of a plan in the running statement. known is what only the caller can tell.
 func (r *Runner) modeOf(p *Plan, known facts) mode {
 	f := known | r.txFacts() | runsToEnd.when(r.Tx.frame.delivery.runsToEnd(p)) |
-		hasRead.when(r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
+		hasRead.when(r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines) |
+		onlyReads.when(r.mayUseFollowers(p))
 	// The other facts take a walk through the plan, so they are gathered only where they can matter.
 	if off := r.Vars.Values().Off; !f.has(alone) {
 		f |= locksOneRow.when(r.keyLockOf(p) != nil && off.Use(optimization.LocksAsRead))
@@ -143,4 +148,20 @@ func (r *Runner) ExpectLastBatch() bool { return r.promise(lastBatch) == txn.Las
 func (r *Runner) promise(f facts) txn.KeyTiming {
 	r.Tx.frame.promised |= f
 	return r.Tx.Txn().Keys
+}
+
+func (r *Runner) mayUseFollowers(p *Plan) bool {
+	if !r.Engine.DB.AllowsFollowers() || p.Plan == nil || p.Writes || p.Locks != "" || p.DDL || p.AsOf != nil {
+		return false
+	}
+	// The transaction's own DDL may have stored rows or entries that no timestamp covers.
+	return (r.Tx.catalog == nil || r.Tx.catalog.Idle()) && r.Vars.Values().Off.Use(optimization.FollowerReads)
+}
+
+// asQuery describes a plan for which mayUseFollowers holds.
+func (p *Plan) asQuery() *txn.Query {
+	if p.query == nil {
+		p.query = &txn.Query{Tables: appendScanned(nil, p.Plan)}
+	}
+	return p.query
 }

@@ -38,6 +38,10 @@ type Forwardable struct {
 	// IsTentative marks a query that is tried in that group alone. Only a worker can take back any number of rows,
 	// so it needs one even if this node leads the group.
 	IsTentative bool
+	// Query is nil unless followers may serve the statement.
+	Query *txn.Query
+	// IsAlone says that the statement is the only one of its transaction.
+	IsAlone bool
 }
 
 // Definitions returns the revision of the catalog that the plan was made for.
@@ -74,6 +78,10 @@ func (fw *Forwarder) Plan(st *Statement, params []vector.Datum) (f Forwardable, 
 		f.IsTentative = f.IsTentative && r.Tx.alone
 		// A plain INSERT needs no other request than its commit.
 		ok = !r.Tx.alone || x.Footprint.Reads || x.CallsNextval || x.Referring != nil
+	}
+	// What a function reads or writes is unknown. And a transaction that has written reads from the leaders.
+	if !p.mayWrite() && (r.Tx.txn == nil || !r.Tx.txn.UsesLeaders()) && r.mayUseFollowers(p) {
+		f.Query, f.IsAlone = p.asQuery(), r.Tx.alone
 	}
 	return f, ok || values.ForwardsAlways
 }

@@ -94,6 +94,8 @@ type Plan struct {
 	// keyLock is nil unless the plan locks one row by its key. knowsKeyLock says whether that is known yet.
 	keyLock      *txn.KeyLock
 	knowsKeyLock bool
+	// query is nil until asQuery needs it.
+	query *txn.Query
 	// targets is nil until lockTargets needs it.
 	targets []target
 	// leased is the result of leasedTable, if knowsLeased is set.

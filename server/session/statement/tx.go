@@ -290,8 +290,12 @@ func (tx *Transaction) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 	}
 	t, f := tx.Txn(), &tx.frame
 	f.checksAtCommit = false
+	m := r.modeOf(p, 0)
+	if m.usesFollowers {
+		t.Snapshot.ExpectQuery(p.asQuery())
+	}
 	// The first two cases are those of a transaction without earlier statements, and so without cursors.
-	switch r.modeOf(p, 0).snapshot {
+	switch m.snapshot {
 	case recentSnapshot:
 		err = t.AutocommitStatement(ctx, p.definitions)
 	case provisionalSnapshot:

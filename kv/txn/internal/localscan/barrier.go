@@ -30,6 +30,10 @@ func (sn *Snapshot) hasPassed(id schema.GroupID, storage schema.TableID) bool {
 	if !ok {
 		_, ok = (*sn.Barriers)[barrierKey{id, storage, sn.View.PlacementRev()}]
 	}
+	if !ok {
+		g := sn.Env.Host.Group(id) // its leader may have passed the barrier for it
+		ok = g != nil && g.IsComplete(sn.Present, sn.View.PlacementRev())
+	}
 	return ok
 }
 

@@ -2,7 +2,7 @@
 // other nodes. A node in that second role is called a site.
 //
 // A Statement is the coordinator's side. It plans where a scan has to read (plan.go), and leaves the
-// scan to package localscan if this node leads all of its groups. There are five kinds of request:
+// scan to package localscan if this node leads all of its groups, or may read their followers (follower.go). There are five kinds of request:
 //
 //	site.scan         streams the rows of a Spec, or their locators   scan.go, serve.go
 //	site.fetch        returns the rows of a list of locators          fetch.go

@@ -170,7 +170,7 @@ func (f *rowFetcher) fetchGroup(ctx context.Context, part *groupFetch) error {
 // askLeader sets the answer for some of the first count locators of a group.
 func (f *rowFetcher) askLeader(ctx context.Context, part *groupFetch, count int) error {
 	locators, own := part.locators[:count], part.own[:count]
-	return f.env.AtLeader(ctx, part.id, methodFetch, func(g *replica.Group) (err error) {
+	return f.env.AtReplica(ctx, part.id, &f.point, methodFetch, func(g *replica.Group) (err error) {
 		part.rows = vector.NewBuilder(read.KindsOf(f.table, f.columns)...)
 		part.exists, err = f.fetchHere(ctx, g, locators, own, part.rows.Append)
 		return err

@@ -54,13 +54,14 @@ type scanPlan struct {
 	divisible bool
 }
 
-// local reports whether this node leads all that the scan reads.
-func (p *scanPlan) local() bool {
-	remote := func(g *route.Group) bool { return g.Local() == nil }
-	return !slices.ContainsFunc(p.groups, remote) && !slices.ContainsFunc(p.rowGroups, remote)
+func (st *Statement) planScan(s *read.Spec) (p scanPlan, err error) {
+	if p, err = st.findGroups(s); p.point.UsesFollowers && p.needsAllNodes() {
+		p.point.UsesFollowers = false
+	}
+	return p, err
 }
 
-func (st *Statement) planScan(s *read.Spec) (p scanPlan, err error) {
+func (st *Statement) findGroups(s *read.Spec) (p scanPlan, err error) {
 	if err := st.Coordinator.CheckTable(s.Table); err != nil {
 		return p, err
 	}
@@ -128,7 +129,7 @@ func (st *Statement) Open(ctx context.Context, s *read.Spec) (read.Scan, error) 
 		return nil, err
 	case p.byKey:
 		return st.scanKeys(ctx, &p)
-	case p.local():
+	case st.readsHere(ctx, &p):
 		if sc, err := st.Local.Open(ctx, &p.spec); !Misrouted(err) {
 			return sc, err
 		}
@@ -141,9 +142,10 @@ func (st *Statement) Open(ctx context.Context, s *read.Spec) (read.Scan, error) 
 	return sc, nil
 }
 
-// Divisible reports whether a scan reads shards that other nodes lead, and can be divided among the
+// Divisible reports whether a scan needs the rows of other nodes, and can be divided among the
 // sites so that each row is found by exactly one.
 func (st *Statement) Divisible(s *read.Spec) (bool, error) {
 	p, err := st.planScan(s)
-	return err == nil && p.divisible && !p.local(), err
+	_, isHere := p.followed()
+	return err == nil && p.divisible && !isHere, err
 }

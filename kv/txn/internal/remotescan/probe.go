@@ -131,9 +131,9 @@ func (p *Prober) Newest(key []byte) (ts schema.Timestamp, value []byte, ok bool,
 	return v.TS, v.Value, v.Found, err
 }
 
-// probe returns the versions of keys of one group, from its leader.
+// probe returns the versions of keys of one group.
 func (e *Env) probe(ctx context.Context, group schema.GroupID, p *read.Point, list [][]byte) (found []mvcc.Version, err error) {
-	err = e.AtLeader(ctx, group, methodProbe, func(g *replica.Group) (err error) {
+	err = e.AtReplica(ctx, group, p, methodProbe, func(g *replica.Group) (err error) {
 		found, err = e.probeHere(ctx, g, p, list)
 		return err
 	}, func(w *wire.Writer) {
@@ -183,6 +183,9 @@ func (e *Env) barrierFor(ctx context.Context, g *replica.Group, p *read.Point, l
 	if _, err := e.Node.AwaitViews(ctx, p.Rev); err != nil {
 		return err
 	}
+	if g.IsComplete(p.Present, p.Placement) {
+		return nil
+	}
 	ctx = replica.WithVouched(ctx, p.Vouched)
 	if len(list) == 1 && localscan.IsRowKey(list[0]) {
 		return g.KeyBarrier(ctx, p.Present, &mvcc.Write{Shard: localscan.ShardOfKey(list[0]), Key: list[0][keys.RowOffset:]})
@@ -191,7 +194,7 @@ func (e *Env) barrierFor(ctx context.Context, g *replica.Group, p *read.Point, l
 	return err
 }
 
-// probeHere answers a probe at the leader. Only a probe of a single key returns a whole row, because
+// probeHere answers a probe at a replica. Only a probe of a single key returns a whole row, because
 // thousands of wide rows would not fit into a message.
 func (e *Env) probeHere(ctx context.Context, g *replica.Group, p *read.Point, list [][]byte) (found []mvcc.Version, err error) {
 	mark := e.Local.Data.Mark()

@@ -37,12 +37,15 @@ var errScattered = errors.New("txn: the groups are led by several nodes")
 // atSites is AtSites for some groups. With together it returns errScattered instead of using more
 // than one node.
 func (st *Statement) atSites(ctx context.Context, point *read.Point, groups []*route.Group, together bool, open func(context.Context, schema.NodeID, []byte) error) error {
-	for backoff := (route.Backoff{}); len(groups) > 0; {
+	// A follower gets one attempt. The leader that is tried next cannot be behind.
+	for backoff, isFirst := (route.Backoff{}), true; len(groups) > 0; isFirst = false {
 		byNode := map[schema.NodeID][]*route.Group{}
 		var again []*route.Group
 		var lastErr error
 		for _, g := range groups {
-			if node, err := g.Leader(ctx); err != nil {
+			if self := st.Env.Router.Self(); isFirst && !together && st.Env.follower(ctx, g, point) != nil {
+				byNode[self] = append(byNode[self], g)
+			} else if node, err := g.Leader(ctx); err != nil {
 				again, lastErr = append(again, g), err
 			} else {
 				byNode[node] = append(byNode[node], g)
