@@ -17,7 +17,7 @@ MILLIONS ?= 10
 VICTORIA_METRICS ?= victoria-metrics
 
 # The benchmarks measure the binary as it is shipped. Most compare it with PostgreSQL, which deps installs.
-bench: $(if $(filter jobs prometheus panels operators lease-requests moving-queue idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
+bench: $(if $(filter jobs machines prometheus panels operators lease-requests moving-queue idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
 	$(if $(bench.$(NAME)),,$(error no benchmark has the name $(NAME); make help lists them))
 	FASTI_BUILD=release FLIGHTS="$(FLIGHTS)" $(GO) test $(bench.$(NAME)) -v -count 1 -timeout 24h
 	$(if $(filter all,$(NAME)),$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...)
@@ -54,6 +54,10 @@ bench.due = $(bench.timeline)
 bench.workday = ./e2e/bench -run TestWorkday -workday $(WORKDAY)
 ### crowds: hundreds of consumers, patient or not, beside 16, on one node and three, each for SPAN; CROWDS has further flags
 bench.crowds = ./e2e/bench -run '^TestCrowds$$' -crowds -queue-span $(SPAN) $(CROWDS)
+### machines: the rates of three and five nodes beside one, each node on its own 0.3 of a core; needs root; MACHINES has further flags
+bench.machines = ./e2e/bench -run '^TestMachines$$' -machines -queue-span $(SPAN) $(MACHINES)
+### embedded: jobs and reads by key inside the program's process, beside PostgreSQL over TCP, each three times for SPAN
+bench.embedded = ./e2e/bench -run '^TestEmbedded$$' -embedded -queue-span $(SPAN)
 ### tenants: the recipes for queues with 1,000 tenants, and beside one tenant's flood, on one node and three, three times for SPAN; TENANTS has further flags
 bench.tenants = ./e2e/bench -run '^TestTenants$$' -tenants -queue-span $(SPAN) $(TENANTS)
 ### lease-requests: the requests among three nodes for a lease from overflowing slices, and for a fair lease

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -20,7 +21,8 @@ type crowd struct {
 	clients int
 	// patience is how long a client waits for a round. It then cancels, disconnects and connects again, as drivers do.
 	patience time.Duration
-	// In round, @n is a random number, and @got the first value that the round has returned so far.
+	// In round, @n is a random number, and @got the first value that the round has returned so far. {n} is the
+	// number of the client, from 0.
 	round []string
 }
 
@@ -33,12 +35,25 @@ type crowdResult struct {
 }
 
 // run spreads the clients over the servers, and lets them work for a span.
-func (c crowd) run(t *testing.T, dsns []string, span time.Duration) (r crowdResult) {
+func (c crowd) run(t *testing.T, dsns []string, span time.Duration) crowdResult {
+	var servers []*pgx.ConnConfig
+	for _, dsn := range dsns {
+		config, err := pgx.ParseConfig(dsn)
+		require.NoError(t, err)
+		servers = append(servers, config)
+	}
+	return c.runOn(t, servers, span)
+}
+
+func (c crowd) runOn(t *testing.T, servers []*pgx.ConnConfig, span time.Duration) (r crowdResult) {
 	clients := make([]*crowdClient, c.clients+1)
 	for i := range clients {
-		conn, err := pgx.Connect(t.Context(), dsns[i%len(dsns)])
+		conn, err := pgx.ConnectConfig(t.Context(), servers[i%len(servers)])
 		require.NoError(t, err)
-		clients[i] = &crowdClient{conn: conn, config: conn.Config(), patience: c.patience, round: c.round}
+		clients[i] = &crowdClient{conn: conn, config: conn.Config(), patience: c.patience}
+		for _, sql := range c.round {
+			clients[i].round = append(clients[i].round, strings.ReplaceAll(sql, "{n}", strconv.Itoa(i-1)))
+		}
 	}
 	bystander := clients[0]
 	bystander.patience, bystander.pause, bystander.round = time.Minute, 50*time.Millisecond, []string{"UPDATE bystander SET n = n + 1 WHERE id = 1"}
