@@ -57,11 +57,12 @@ type Site struct {
 
 func (s Site) milliseconds() string { return Figure{Value: float64(s.Time) / 1e6, Unit: "ms"}.number() }
 
-// Figure is a number with its unit: "kB", "ms" or "".
+// Figure is a number with its unit: "kB", "ms" or "". If Words is set, it takes the place of both.
 type Figure struct {
 	Name  string
 	Value float64
 	Unit  string
+	Words string
 }
 
 func (f Figure) number() string {
@@ -73,6 +74,9 @@ func (f Figure) number() string {
 
 // text prints f as PostgreSQL does: times with a blank before the unit.
 func (f Figure) text() string {
+	if f.Words != "" {
+		return f.Name + ": " + f.Words
+	}
 	switch f.Unit {
 	case "":
 		return f.Name + ": " + f.number()

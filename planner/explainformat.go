@@ -86,6 +86,10 @@ func (b *block) siteEntries() (list [][]entry) {
 func entriesOf(figures []Figure) []entry {
 	var all []entry
 	for _, f := range figures {
+		if f.Words != "" {
+			all = append(all, entry{f.Name, f.Words})
+			continue
+		}
 		all = append(all, entry{f.Name, figure(f.number())})
 	}
 	return all

@@ -24,7 +24,7 @@ func newVersionCommand() *cobra.Command {
 	})
 }
 
-// versionLine returns, for example, "fasti 0.1.0 (commit 0123456789ab, go1.27.3, linux/amd64)".
+// versionLine returns, for example, "fasti 0.10.0 (commit 0123456789ab, go1.27.3, linux/amd64)".
 func versionLine() string {
 	revision := commit
 	if info, ok := debug.ReadBuildInfo(); ok && revision == "" {

@@ -55,7 +55,7 @@ import (
 )
 
 // Version is Fasti's version.
-const Version = "0.1.0"
+const Version = "0.10.0"
 
 // Options starts a Node.
 type Options struct {

@@ -103,6 +103,7 @@ type explaining struct {
 	planning, execution      time.Duration
 	memory, files            int64 // bytes
 	examined                 int64 // rows
+	mode                     string
 }
 
 func explainOptions(st *ast.Explain) (o explaining, err error) {
@@ -140,7 +141,7 @@ func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *porta
 		if plan.Copy != nil {
 			return statement.Opening{}, sqlerr.NotSupported("EXPLAIN ANALYZE of COPY")
 		}
-		o.planning, began = time.Since(began), time.Now()
+		o.planning, began, o.mode = time.Since(began), time.Now(), s.runner.Mode()
 		err := p.takeVariables(st, plan)
 		return statement.Opening{Params: p.params, Profile: profile}, err
 	}
@@ -192,6 +193,9 @@ func (s *Session) printPlan(ctx context.Context, plan *planner.Prepared, p *port
 		options.Actual = func(n physical.Node) *planner.Actual { return actual(profile.Of(n)) }
 		if o.summary {
 			options.Summary = append(options.Summary, inMilliseconds("Execution Time", o.execution))
+		}
+		if o.summary && o.verbose {
+			options.Summary = append(options.Summary, planner.Figure{Name: "Mode", Words: o.mode})
 		}
 		if o.summary && !options.HidesRows {
 			options.Summary = append(options.Summary, planner.Figure{Name: "Rows Examined", Value: float64(o.examined)}, inKilobytes("Peak Memory", o.memory))

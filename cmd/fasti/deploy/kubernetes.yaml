@@ -73,7 +73,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: fasti}
       containers:
         - name: fasti
-          image: fasti:0.1.0
+          image: fasti:0.10.0
           args:
             - start
             - --advertise=$(POD_NAME).fasti-nodes:7433
@@ -147,7 +147,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: init
-          image: fasti:0.1.0
+          image: fasti:0.10.0
           args:
             - init
             - --join=fasti-0.fasti-nodes:7433,fasti-1.fasti-nodes:7433,fasti-2.fasti-nodes:7433

@@ -15,6 +15,8 @@ import (
 // frame is what one running statement has for itself. A statement that a function runs gets its own
 // frame, and that of the calling statement waits in outer.
 type frame struct {
+	// mode is the one in which the statement has taken its snapshot.
+	mode mode
 	// opened is the plan whose operators were opened last.
 	opened *planner.Prepared
 	outer  *frame

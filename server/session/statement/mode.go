@@ -16,6 +16,18 @@ type mode struct {
 	usesFollowers bool
 }
 
+// String is the line Mode of EXPLAIN.
+func (m mode) String() string {
+	text := [...]string{"new", "recent", "provisional"}[m.snapshot] + " snapshot, locks " + [...]string{"as written", "as read", "at commit"}[m.locks]
+	if m.usesFollowers {
+		return text + ", any replica"
+	}
+	return text + ", leaders"
+}
+
+// Mode describes how the running statement has taken its snapshot, and when it locks rows.
+func (r *Runner) Mode() string { return r.Tx.frame.mode.String() }
+
 // snapshotSource says where the snapshot of a statement comes from. Package txn falls back on a new
 // timestamp whenever the state of the cluster rules another source out.
 type snapshotSource uint8

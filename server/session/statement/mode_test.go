@@ -34,6 +34,8 @@ func TestChooseMode(t *testing.T) {
 		{"autocommit, in a cluster", autocommit | repeatable, first(provisionalSnapshot)},
 		{"autocommit, in a cluster, fetched in portions", alone | retried | repeatable, first(recentSnapshot)},
 
+		{"a query in a cluster", runsToEnd | onlyReads, mode{usesFollowers: true}},
+
 		{"COPY", alone | hasRead, mode{locks: lockAtCommit}},
 		{"COPY, in a cluster", alone | runsToEnd | repeatable, mode{snapshot: provisionalSnapshot, locks: lockAtCommit}},
 		{"COPY, last batch", alone | hasRead | lastBatch, mode{locks: lockAtCommit, keys: txn.LastKeysAtCommit}},

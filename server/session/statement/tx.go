@@ -290,12 +290,11 @@ func (tx *Transaction) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 	}
 	t, f := tx.Txn(), &tx.frame
 	f.checksAtCommit = false
-	m := r.modeOf(p, 0)
-	if m.usesFollowers {
+	if f.mode = r.modeOf(p, 0); f.mode.usesFollowers {
 		t.Snapshot.ExpectQuery(p.asQuery())
 	}
 	// The first two cases are those of a transaction without earlier statements, and so without cursors.
-	switch m.snapshot {
+	switch f.mode.snapshot {
 	case recentSnapshot:
 		err = t.AutocommitStatement(ctx, p.definitions)
 	case provisionalSnapshot:
