@@ -63,7 +63,7 @@ func TestSeriesCostWhatTheyReturn(t *testing.T) {
 		"SELECT DISTINCT tenant FROM users ORDER BY 1": 1000,
 	} {
 		requireSameRows(t, c, plain, sql)
-		require.LessOrEqual(t, rowsExamined(t, c, sql), most, sql)
+		require.LessOrEqual(t, rowsExamined(t, c, sql), most, "%s\n%s", sql, planOf(t, c, sql))
 	}
 
 	// The left side needs many chunks. Neither a table nor a function may need all rows of one key in memory.

@@ -153,7 +153,7 @@ func joinsRowwise(j *physical.Join) bool {
 // unordered is rowwise for a plan whose rows may come in any order. A scan with a BucketLimit is
 // ordered only so that it can stop early, which each site may do by itself.
 func (f finder) unordered(n physical.Node) *physical.Scan {
-	if s := f.rowwise(n); s != nil && (s.Order.By == physical.NoOrder || s.BucketLimit != nil) {
+	if s := f.rowwise(n); s != nil && (s.Order.By == physical.NoOrder || s.BucketLimit != nil || s.FirstCount > 0) {
 		return s
 	}
 	return nil
@@ -198,7 +198,7 @@ func (f finder) sorted(n *physical.Sort) *physical.Scan {
 func saves(n physical.Node) bool {
 	switch n := n.(type) {
 	case *physical.Scan:
-		return len(n.Filter) > 0 || n.Sample != nil
+		return len(n.Filter) > 0 || n.Sample != nil || n.FirstCount > 0
 	case *physical.Gather:
 		return saves(n.Input)
 	case *physical.Project:
