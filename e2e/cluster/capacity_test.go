@@ -73,9 +73,9 @@ func (x forwarder) appendsToOwnShard(node int) {
 		CREATE TABLE keyed (ts timestamptz, n int, pad text, PRIMARY KEY (ts, n)) WITH (time_column = 'ts', slice = '30 days')`)
 	batches := 0
 	for x.admin.run("SELECT count(*) FROM fasti.shards WHERE table_name = 'stream' AND leader = %d", node) == "0" || batches%10 != 0 {
-		require.Less(x.t, batches, 2000, "the stream gets no shard of its own")
+		require.Less(x.t, batches, 200, "the stream gets no shard of its own")
 		for _, table := range []string{"stream", "keyed"} {
-			x.run("INSERT INTO %s SELECT now(), g, 'x' FROM generate_series(1, 2000) g", table)
+			x.run("INSERT INTO %s SELECT now(), g, 'x' FROM generate_series(1, 4000) g", table)
 		}
 		x.run("INSERT INTO trickle VALUES (now(), 1)")
 		batches++
@@ -84,7 +84,7 @@ func (x forwarder) appendsToOwnShard(node int) {
 	require.Equal(x.t, "keyed 1, stream 2, trickle 1", x.admin.run(`SELECT string_agg(table_name || ' ' || n, ', ' ORDER BY table_name)
 		FROM (SELECT table_name, count(*) n FROM fasti.shards WHERE table_name IN ('stream', 'trickle', 'keyed') GROUP BY 1) s`))
 	for _, reader := range []client{x.client, x.admin} {
-		require.Equal(x.t, fmt.Sprint(2000*batches, "|", batches), reader.run("SELECT count(*), (SELECT count(*) FROM stream WHERE n = 7) FROM stream"))
+		require.Equal(x.t, fmt.Sprint(4000*batches, "|", batches), reader.run("SELECT count(*), (SELECT count(*) FROM stream WHERE n = 7) FROM stream"))
 	}
 	// A later unique index judges the rows of both shards.
 	x.admin.run("DELETE FROM stream WHERE n > 1; CREATE UNIQUE INDEX ON stream (ts)")

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -44,17 +45,25 @@ func (q *Query) placesIn(v *cluster.View) []queryPlace {
 	}
 	p := &queryPlaces{shardsRev: rev}
 	for _, t := range q.Tables {
-		// The slices of a table are spread over all groups, but most queries ask for the latest.
-		if last, _ := lastGroup(v, t.Storage()); last != schema.SystemGroup && t.Sliced() && !v.KeepsTogether(t) {
-			p.list = append(p.list, queryPlace{t.Storage(), last})
-			continue
-		}
-		for _, id := range v.AllGroups(t.Storage()) {
+		for _, id := range likelyGroups(v, t) {
 			p.list = append(p.list, queryPlace{t.Storage(), id})
 		}
 	}
 	q.places.Store(p)
 	return p.list
+}
+
+// likelyGroups returns the groups that a query of a table probably reads.
+func likelyGroups(v *cluster.View, t *schema.Table) []schema.GroupID {
+	if t.Sliced() && !v.KeepsTogether(t) {
+		// The slices are spread over all groups, but most queries ask for the latest.
+		pages := v.Pages(t.Storage(), math.MinInt64, math.MaxInt64)
+		if page := pages.Next(true); len(page) > 0 {
+			groups, _ := v.ShardGroups(t.Storage(), page[len(page)-1].ID.Start, math.MaxInt64, false)
+			return groups
+		}
+	}
+	return v.AllGroups(t.Storage())
 }
 
 // AllowsFollowers reports whether there are other nodes, and all of them can serve followers.

@@ -61,7 +61,7 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 		id := tg.FirstShard(w.tbl.Storage())
 		if have := view.Slice(w.tbl.Storage(), tg.Start, tg.Partition); len(have) > 0 {
 			var createIn schema.GroupID
-			if id, createIn = w.shardForRows(view, have); id.Tier != tg.Tier {
+			if id, createIn = w.shardForRows(view, have, 0); id.Tier != tg.Tier {
 				return errMoved // a merge that had given up has switched after all
 			}
 			ownGroup = max(ownGroup, createIn)
@@ -141,7 +141,12 @@ func (w *table) next(ctx context.Context, tg *target) error {
 	if err := w.t.Confirm(ctx); err != nil { // as in resolve
 		return err
 	}
-	shards, err := w.t.db.openShards(ctx, w.tbl, []schema.ShardID{id}, 0)
+	var createIn schema.GroupID
+	view := w.t.db.opts.Cluster.View()
+	if have := view.Slice(id.Table, id.Start, id.Partition); len(have) > 0 && w.t.db.streams.isFlowing(id.Table) {
+		id, createIn = w.shardForRows(view, have, id.Sequence)
+	}
+	shards, err := w.t.db.openShards(ctx, w.tbl, []schema.ShardID{id}, createIn)
 	if err != nil {
 		return err
 	}

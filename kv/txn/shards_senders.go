@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,9 @@ import (
 const (
 	// A node's appends to a table are a stream once they have reached streamRows in each of streamSeconds seconds.
 	streamRows, streamSeconds = 3000, 3
+	// It also needs streamTotal rows in all. A slice with several shards is never merged with others, and one with
+	// so many rows would hardly be anyway.
+	streamTotal = 64 << 10
 	// maxStreams bounds the tables that a node measures.
 	maxStreams = 1024
 )
@@ -31,8 +35,9 @@ type streams struct {
 
 type stream struct {
 	rows int64
-	// seconds is how many of the last ones have had streamRows, without a gap.
+	// seconds is how many of the last ones have had streamRows, without a gap, and total is their sum.
 	seconds int
+	total   int64
 }
 
 // advance begins a new second if it is time, and forgets the tables whose stream has ended. The caller holds mu.
@@ -42,7 +47,7 @@ func (s *streams) advance() {
 		return
 	}
 	for id, x := range s.tables {
-		if s.tables[id] = (stream{seconds: x.seconds + 1}); x.rows < streamRows || now != s.second+1 {
+		if s.tables[id] = (stream{seconds: x.seconds + 1, total: x.total + x.rows}); x.rows < streamRows || now != s.second+1 {
 			delete(s.tables, id)
 		}
 	}
@@ -53,7 +58,8 @@ func (s *streams) isFlowing(storage schema.TableID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.advance()
-	return s.tables[storage].seconds >= streamSeconds
+	x := s.tables[storage]
+	return x.seconds >= streamSeconds && x.total >= streamTotal
 }
 
 // takesRowsAnywhere reports whether a row of a table may be stored in any shard of its slice at no cost.
@@ -91,34 +97,39 @@ func (t *Txn) countAppends() {
 	}
 	for id := range t.tables {
 		if x, isKnown := s.tables[id]; isKnown || len(s.tables) < maxStreams {
-			s.tables[id] = stream{x.rows + rows, x.seconds}
+			s.tables[id] = stream{x.rows + rows, x.seconds, x.total}
 		}
 	}
 }
 
-// shardForRows chooses among the shards of a slice and partition. If it returns a group, the shard has to be created there.
-func (w *table) shardForRows(view *cluster.View, shards []schema.Shard) (_ schema.ShardID, createIn schema.GroupID) {
-	db, last := w.t.db, shards[len(shards)-1]
-	if !db.shared() || last.ID.Tier != 0 || !takesRowsAnywhere(w.tbl) || view.Level() < cluster.LevelSenderShards {
-		return last.ID, 0
+// shardForRows chooses among the shards of a slice and partition, from an overflow number on. All earlier ones are full.
+// The result may be the shard after the last. It then has to be created, in createIn unless that is 0.
+func (w *table) shardForRows(view *cluster.View, shards []schema.Shard, from uint16) (_ schema.ShardID, createIn schema.GroupID) {
+	db, last := w.t.db, shards[len(shards)-1].ID
+	fallback := last
+	fallback.Sequence = max(last.Sequence, from)
+	if !db.shared() || last.Tier != 0 || !takesRowsAnywhere(w.tbl) || view.Level() < cluster.LevelSenderShards {
+		return fallback, 0
 	}
-	isOpen := func(s schema.Shard) bool { return s.State == schema.ShardOpen || s.State == schema.ShardPre }
-	if db.streams.isFlowing(w.tbl.Storage()) {
-		if i := slices.IndexFunc(shards, func(s schema.Shard) bool { return isOpen(s) && db.Leads(s.Group) }); i >= 0 {
-			return shards[i].ID, 0
+	isFlowing, open := db.streams.isFlowing(w.tbl.Storage()), 0
+	for _, s := range shards {
+		if s.ID.Sequence < from || s.State != schema.ShardOpen && s.State != schema.ShardPre {
+			continue
 		}
-		// A load of old rows passes through its slices too quickly to gain. The limit is for leaders that change all the time.
-		isPresent := last.ID.HasTimedRows() && last.ID.Start == cluster.SliceAt(w.tbl, time.Now())
-		if own := db.groupForStreams(view); own != 0 && isPresent && len(shards) < 4*len(view.Nodes()) {
-			last.ID.Sequence++
-			return last.ID, own
+		// Without a stream, the first open shard is the likeliest to be beside the other tables of the transaction.
+		if !isFlowing || db.Leads(s.Group) {
+			return s.ID, 0
+		}
+		fallback, open = s.ID, open+1
+	}
+	// A load of old rows passes through its slices too quickly to gain. The limit is for leaders that change all the time.
+	if isFlowing && last.HasTimedRows() && last.Start == cluster.SliceAt(w.tbl, time.Now()) && open < 2*len(view.Nodes()) && last.Sequence < math.MaxUint16 {
+		if own := db.groupForStreams(view); own != 0 {
+			last.Sequence++
+			return last, own
 		}
 	}
-	// The first open shard is the one that is beside the other tables of the transaction.
-	if i := slices.IndexFunc(shards, isOpen); i >= 0 {
-		return shards[i].ID, 0
-	}
-	return last.ID, 0
+	return fallback, 0
 }
 
 // groupForStreams returns the first group that this node leads and that takes new shards, or 0.

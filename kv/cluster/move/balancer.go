@@ -316,6 +316,7 @@ func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 		b.noteOutcome(&o)
 	}
 	for _, x := range batches {
+		x.isSmall = x.isSmall && b.mover.opts.Cluster.View().Level() >= cluster.LevelConcurrentMoves
 		for running == maxConcurrent || running > 0 && !x.isSmall || slices.ContainsFunc(x.units, func(u cluster.Unit) bool { return moving[u.Shards[0].Table] }) {
 			awaitOne()
 		}

@@ -147,11 +147,8 @@ func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, rea
 }
 
 // MoveSmall is Move for shards with few rows. Such a move consists mostly of waits for other nodes, so several
-// may run at once. Those of one table would wait for each other's lock.
+// may run at once, from cluster.LevelConcurrentMoves on. Those of one table would wait for each other's lock.
 func (m *Mover) MoveSmall(ctx context.Context, u cluster.Unit, to schema.GroupID, reason cluster.MoveReason) error {
-	if m.opts.Cluster.View().Level() < cluster.LevelConcurrentMoves {
-		return m.Move(ctx, u, to, reason)
-	}
 	if m.turn.Acquire(ctx, 1) != nil {
 		return context.Cause(ctx)
 	}

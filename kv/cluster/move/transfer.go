@@ -89,12 +89,12 @@ func (t *transfer) run(ctx context.Context) error {
 
 // begin records the move in the metadata and then in both groups, and starts the export.
 func (t *transfer) begin(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	m := &t.record
 	if err := t.register(ctx); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	m := &t.record
 	t.reported = time.Now()
 	defer t.opts.AtStage(Exporting)
 	return t.call(ctx, m.From, methodExport, &step{id: m.ID}, func(r *wire.Reader) { t.token = [2]uint64{r.Uint(), r.Uint()} })
@@ -106,6 +106,8 @@ func (t *transfer) register(ctx context.Context) (err error) {
 		return context.Cause(ctx)
 	}
 	defer t.beginning.Release(1)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
 	m := &t.record
 	if m.ID, err = t.opts.DB.Now(ctx); err != nil {
 		return err

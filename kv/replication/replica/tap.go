@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/keysort"
@@ -15,7 +16,7 @@ import (
 )
 
 const (
-	// maxTapBytes bounds the writes that wait in a tap. A move that falls further behind fails.
+	// maxTapBytes bounds the writes that wait in the taps of a group, which share it equally. A move that falls further behind fails.
 	maxTapBytes = 64 << 20
 	// orderLen is the length of a zero byte, a timestamp and a count. The numbers are inverted, so that the
 	// last write of a key sorts first.
@@ -25,6 +26,8 @@ const (
 // tap collects the writes that the applier makes to the shards of a move, from the snapshot of each on.
 type tap struct {
 	move *Move
+	// others counts the group's other taps.
+	others atomic.Int32
 	// newest has the newest commit in the snapshot of each shard that has one. Those are the first shards
 	// of the move. Only the applier uses it, and the two buffers.
 	newest     []schema.Timestamp
@@ -51,7 +54,7 @@ func (t *tap) add(w *mvcc.Write, ts schema.Timestamp) {
 	switch {
 	case t.err != nil:
 		return
-	case t.writes.Bytes() > maxTapBytes:
+	case t.writes.Bytes() > maxTapBytes/int(1+t.others.Load()):
 		t.writes, t.err = keysort.Sorter{}, fmt.Errorf("%w: the shards are written faster than they are copied", ErrMoveStep)
 		return
 	case w.Kind == mvcc.Pack:
@@ -172,5 +175,9 @@ func (m *machine) tapList() []*tap {
 func (m *machine) changeTaps(edit func([]*tap) []*tap) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.taps.Store(new(edit(slices.Clone(m.tapList()))))
+	taps := edit(slices.Clone(m.tapList()))
+	for _, t := range taps {
+		t.others.Store(int32(len(taps) - 1))
+	}
+	m.taps.Store(&taps)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -98,11 +99,20 @@ func (o *Oracle) serveMarked(ctx context.Context, g *replica.Group, in *wire.Rea
 		return err
 	}
 	o.writeWitnesses(out, witnessed)
-	for _, r := range requests {
-		var mark replica.Mark
-		if leader := o.group.router.opts.Host.Group(r.group); leader != nil {
-			mark = leader.MarkFor(ctx, last, r.follower)
+	// Each barrier may wait for a sync of the log, or for its limit. The waits must not add up.
+	marks := make([]replica.Mark, len(requests))
+	var all sync.WaitGroup
+	for i, r := range requests {
+		switch leader := o.group.router.opts.Host.Group(r.group); {
+		case leader == nil:
+		case i == len(requests)-1:
+			marks[i] = leader.MarkFor(ctx, last, r.follower)
+		default:
+			all.Go(func() { marks[i] = leader.MarkFor(ctx, last, r.follower) })
 		}
+	}
+	all.Wait()
+	for _, mark := range marks {
 		writeMark(out, mark)
 	}
 	return nil

@@ -102,6 +102,10 @@ func (v *Visit) open(ctx context.Context, s *read.Spec) (*localscan.Scan, error)
 		return nil, fmt.Errorf("txn: a visit to storage %d cannot read table %s", v.point.Storage, s.Table.Name)
 	}
 	for id, witness := range v.scope.Witnesses {
+		// A follower may be complete for the timestamp, and still lack the chunks that the transaction has staged.
+		if g := v.env.Local.Host.Group(id); v.writes != nil && g != nil && g.Leader() != g.Replica() {
+			return nil, txnerr.FromGroup(replica.ErrNotLeader)
+		}
 		ctx = replica.WithWitness(ctx, id, witness) //nolint:fatcontext // the scan needs the witness of every group
 	}
 	snapshot := localscan.Snapshot{
