@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -26,7 +27,7 @@ func TestReadParquet(t *testing.T) {
 	}
 	expect := func(t *testing.T, want string, sql ...string) {
 		t.Helper()
-		require.Equal(t, want, psql(t, dsn, sql...), sql)
+		require.Equal(t, want, psql(t, dsn, sql...), "%q", sql)
 	}
 	run("each row once", func(t *testing.T, archived, _ string) {
 		psql(t, dsn, "CREATE VIEW everything AS SELECT * FROM cpu UNION ALL SELECT * FROM "+archived)
@@ -60,6 +61,22 @@ func TestReadParquet(t *testing.T) {
 		want := psql(t, dsn, digest+"cpu r")
 		psql(t, dsn, dropBefore(31))
 		expect(t, want, digest+archived+" r")
+	})
+	run("memory and cancellation", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, "ALTER TABLE cpu ADD s text",
+			"INSERT INTO cpu SELECT '2020-01-01 00:00+00'::timestamptz + i * interval '1 s', i, repeat('x', 1995) || (10000 + i) FROM generate_series(1, 32000) i", dropBefore(2))
+		// The texts take twice the memory that the statement may use.
+		expect(t, "64000000", "SET work_mem = '4MB'; SET max_query_memory = '32MB'", "SELECT sum(length(s)) FROM "+archived)
+
+		conn, err := pgconn.Connect(t.Context(), dsn)
+		require.NoError(t, err)
+		defer func() { _ = conn.Close(t.Context()) }()
+		require.NoError(t, conn.Exec(t.Context(), "SET statement_timeout = '200ms'").Close())
+		// The first loop spends its time in decoding, and the second in listing files that it then skips.
+		for _, condition := range []string{"true", "ts > now()"} {
+			endless := "DO $$ BEGIN LOOP PERFORM max(length(s)) FROM " + archived + " WHERE " + condition + "; END LOOP; END $$"
+			require.ErrorContains(t, conn.Exec(t.Context(), endless).Close(), "SQLSTATE 57014")
+		}
 	})
 	run("privileges and policies", func(t *testing.T, archived, _ string) {
 		const as = "SET ROLE reader; "
@@ -102,4 +119,20 @@ func TestReadParquet(t *testing.T) {
 		require.NoError(t, os.RemoveAll(folder+"/../archives"))
 		refuses(t, dsn, "mount its storage", "SELECT sum(n) FROM "+archived)
 	})
+}
+
+// TestReadParquetInCluster reads an archive through each node, alone and together with the table's shards.
+func TestReadParquetInCluster(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	c := fastitest.StartCluster(t)
+	psql(t, c.DSN(), createCPU)
+	archived := "read_parquet('" + psql(t, c.DSN(), archiveTo("cpu", t.TempDir())) + "/*.parquet')"
+	psql(t, c.DSN(), dropBefore(5))
+	for _, n := range c.Nodes {
+		require.Equal(t, "96|4560\n240|28680\n96", psql(t, n.DSN(),
+			"SELECT count(*), sum(n) FROM "+archived,
+			"SELECT count(*), sum(n) FROM (SELECT * FROM cpu UNION ALL SELECT * FROM "+archived+") united",
+			"SELECT count(*) FROM cpu JOIN "+archived+" a ON cpu.n = a.n + 96"))
+	}
 }

@@ -255,8 +255,7 @@ func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schem
 	if len(ofTable) == 0 {
 		return nil
 	}
-	err := b.alterTable(c, st, rows, &ast.AlterAction{Kind: "SET", Options: ofTable})
-	return err
+	return b.alterTable(c, st, rows, &ast.AlterAction{Kind: "SET", Options: ofTable})
 }
 
 // rollupRowsOf begins to alter the table of the continuous aggregate o.

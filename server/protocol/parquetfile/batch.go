@@ -73,21 +73,19 @@ func (r *Reader) source(w Wanted) (_ *node, isNative bool) {
 	return r.nodes[w.Column], r.columns[w.Column].Type == w.Type.String()
 }
 
-// Bounds returns the least and the greatest value in a row group, for a column of integers, dates or timestamps.
-func (r *Reader) Bounds(group int, w Wanted) (least, greatest int64, ok bool) {
+// MayHave reports whether a row group may have a value in [first, last], in a column of integers, dates or timestamps.
+func (r *Reader) MayHave(group int, w Wanted, first, last int64) (_ bool, err error) {
+	defer recoverDamage(&err)
 	if w.Column < 0 {
-		return 0, 0, false
+		return true, nil
 	}
 	n, isNative := r.source(w)
 	chunk, isChunk := r.file.RowGroups()[group].ColumnChunks()[n.first].(*parquet.FileColumnChunk)
 	if !isNative || !isChunk {
-		return 0, 0, false
+		return true, nil
 	}
-	lo, hi, ok := chunk.Bounds()
-	if !ok {
-		return 0, 0, false
-	}
-	return fromUnix(signed(lo), w.Type.ID), fromUnix(signed(hi), w.Type.ID), true
+	least, greatest, ok := chunk.Bounds()
+	return !ok || fromUnix(signed(least), w.Type.ID) <= last && fromUnix(signed(greatest), w.Type.ID) >= first, nil
 }
 
 // fromUnix converts a date or a timestamp from Parquet's epoch to PostgreSQL's, and leaves other integers alone.
@@ -144,7 +142,9 @@ func (r *Reader) OpenGroup(group int, wanted []Wanted) (_ *Group, err error) {
 			return nil, errors.New("the Parquet file has a nested column")
 		}
 		c.pages = rows.ColumnChunks()[c.first].Pages()
-		g.rowBytes += r.file.Metadata().RowGroups[group].Columns[c.first].MetaData.TotalUncompressedSize / max(g.left, 1)
+		// Deltas take a few bits in the file, but a whole integer in a vector.
+		const decodedBytes = 8
+		g.rowBytes += max(r.file.Metadata().RowGroups[group].Columns[c.first].MetaData.TotalUncompressedSize/max(g.left, 1), decodedBytes)
 	}
 	return g, nil
 }
@@ -235,7 +235,7 @@ func (d *decoded) notePositions(before int, levels []byte) {
 func (c *cursor) turnPage() (err error) {
 	for c.page == nil || c.row == int(c.page.NumRows()) {
 		parquet.Release(c.page)
-		c.row, c.value = 0, 0
+		c.page, c.row, c.value = nil, 0, 0 // Close must not release it again if ReadPage panics
 		switch c.page, err = c.pages.ReadPage(); {
 		case errors.Is(err, io.EOF): // Read must not pass that on as the end of the rows
 			return io.ErrUnexpectedEOF

@@ -62,7 +62,8 @@ type archiveScan struct {
 }
 
 // Open lists the files that may have wanted times.
-func (a *archiveScan) Open(q *op.Context) error {
+func (a *archiveScan) Open(q *op.Context) (err error) {
+	defer func() { err = q.Explain(err) }() // the place is not to blame for a cancellation
 	s, t := a.service, a.node.Table
 	*a = archiveScan{service: s, node: a.node, q: q, memory: q.Memory.Child("Archive Scan"), first: math.MinInt64, last: math.MaxInt64}
 	records, err := s.loadOwn(q.Go)
@@ -242,7 +243,8 @@ func (r *fileReader) fill() (err error) {
 			r.file, r.in = shelf.File{}, nil
 			return nil
 		default:
-			if least, greatest, ok := r.in.Bounds(r.nextGroup, r.time); !ok || least <= r.last && greatest >= r.first {
+			var isWanted bool
+			if isWanted, err = r.in.MayHave(r.nextGroup, r.time, r.first, r.last); isWanted {
 				r.group, err = r.in.OpenGroup(r.nextGroup, r.wanted)
 			}
 			r.nextGroup++
