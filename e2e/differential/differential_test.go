@@ -219,7 +219,7 @@ var reasons = map[*regexp.Regexp]string{
 func compare(q output, want, got *result) verdict {
 	v := compareResults(q, want, got)
 	if v == different {
-		if lacksInfiniteInterval(q.sql, got) {
+		if lacksInfiniteInterval(got) {
 			return listed
 		}
 		for form := range reasons {
@@ -341,10 +341,8 @@ func near(a, b string, nothing float64) bool {
 	return errX == nil && errY == nil && (x == y || math.Abs(x-y) <= max(1e-12*max(math.Abs(x), math.Abs(y)), nothing))
 }
 
-var callOfAge = regexp.MustCompile(`\bage\(`)
-
-// lacksInfiniteInterval reports whether a difference can come from an infinite interval, which PostgreSQL
-// has since version 17. Fasti has none: like 15, it refuses to subtract infinite times, and age takes them for finite.
-func lacksInfiniteInterval(sql string, got *result) bool {
-	return got.message == "cannot subtract infinite timestamps" || callOfAge.MatchString(sql)
+// lacksInfiniteInterval reports whether Fasti has refused to subtract infinite times. The result is an infinite
+// interval, which PostgreSQL has since version 17.
+func lacksInfiniteInterval(got *result) bool {
+	return got.message == "cannot subtract infinite timestamps"
 }

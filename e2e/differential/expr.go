@@ -126,7 +126,13 @@ func (g *generator) expr(sc scope, t types.ID, depth int) string {
 	if list := g.scalars[t]; len(list) > 0 {
 		s := list[g.r.IntN(len(list))]
 		if args, ok := operands(g.r, s); ok {
-			return call(s.Name, g.each(sc, args, depth-1))
+			values := g.each(sc, args, depth-1)
+			if s.Name == "age" { // of an infinite time it is an infinite interval, which Fasti lacks
+				for i, v := range values {
+					values[i] = "NULLIF(NULLIF(" + v + ", 'infinity'), '-infinity')"
+				}
+			}
+			return call(s.Name, values)
 		}
 	}
 	return g.leaf(sc, t)

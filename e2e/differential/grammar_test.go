@@ -24,6 +24,9 @@ const firstOwnOID = 16384
 // writes finds the statements that change tables.
 var writes = regexp.MustCompile(`^(UPDATE|DELETE|INSERT|TRUNCATE|WITH \w+ AS \((UPDATE|DELETE))`)
 
+// callOfAge finds the function that takes an infinite time for a finite one.
+var callOfAge = regexp.MustCompile(`\bage\(`)
+
 // withTables connects to both servers, which have the tables that the grammars name.
 func withTables(t *testing.T) (ours, theirs *pgconn.PgConn) {
 	ours, theirs = connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), connect(t, fastitest.StartPostgres(t))
@@ -79,7 +82,7 @@ func compareSentence(sql string, want, got *result) verdict {
 	case want.code == sqlerr.FeatureNotSupported:
 		return undefined
 	case strings.HasSuffix(got.message, "is only supported in to_char"), // TZ and OF in to_timestamp
-		strings.Contains(sql, "inf") && lacksInfiniteInterval(sql, got):
+		strings.Contains(sql, "inf") && (lacksInfiniteInterval(got) || callOfAge.MatchString(sql)):
 		return listed
 	}
 	q := output{sql: sql, unsure: true}
