@@ -173,3 +173,12 @@ func TestPostgresExporter(t *testing.T) {
 	require.NotRegexp(t, `pg_scrape_collector_success\{.*\} 0`, string(page))
 	require.Regexp(t, `pg_stat_database_tup_inserted\{.*\} 7\n`, string(page))
 }
+
+// TestCacheHitRatio runs the query of dashboards, which fails while no block has been counted.
+func TestCacheHitRatio(t *testing.T) {
+	gotest.Slow(t)
+	s := fastitest.Start(t, "--in-memory")
+	answers(t, s, "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t SELECT i, i FROM generate_series(1, 1000) i; VACUUM FULL t;")
+	require.Equal(t, "500500\nt", answers(t, s, `SELECT sum(v) FROM t;
+		SELECT 100 * blks_hit / (blks_hit + blks_read) BETWEEN 0 AND 100 FROM pg_stat_database WHERE datname = 'fasti'`))
+}

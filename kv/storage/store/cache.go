@@ -44,6 +44,13 @@ func (c *Cache) Close() {
 	c.blocks.Unref()
 }
 
+// Lookups returns how many blocks were found in the cache, and how many had to be read from a file.
+// Unlike Store.Metrics, it does not wait for a stalled disk.
+func (c *Cache) Lookups() (hits, misses int64) {
+	m := c.blocks.Metrics()
+	return m.Hits, m.Misses
+}
+
 // memTables returns the most bytes of one memtable, and how many memtables there may be. Together they
 // take a quarter of the cache, or up to half of a small one.
 func (c *Cache) memTables() (size uint64, count int) {

@@ -13,6 +13,8 @@ import (
 type Counters struct {
 	Databases map[schema.ObjectID]stats.Totals
 	Tables    map[schema.TableID]stats.TableTotals
+	// CacheHits and CacheMisses count lookups in the block cache, which all databases share.
+	CacheHits, CacheMisses int64
 }
 
 // Counters adds up the counters of all nodes that answer.
@@ -21,6 +23,8 @@ func (m *Monitor) Counters(ctx context.Context) (sum Counters, silent []*NodeErr
 	sum.Databases = map[schema.ObjectID]stats.Totals{}
 	sum.Tables = map[schema.TableID]stats.TableTotals{}
 	for i := range all {
+		sum.CacheHits += all[i].CacheHits
+		sum.CacheMisses += all[i].CacheMisses
 		for id, t := range all[i].Databases {
 			stats.AddTo(sum.Databases, id, &t)
 		}
@@ -32,7 +36,8 @@ func (m *Monitor) Counters(ctx context.Context) (sum Counters, silent []*NodeErr
 }
 
 func (m *Monitor) localCounters(context.Context, struct{}) (Counters, error) {
-	return Counters{m.opts.Stats.Databases(), m.opts.Stats.Tables()}, nil
+	hits, misses := m.opts.Data.Cache().Lookups()
+	return Counters{Databases: m.opts.Stats.Databases(), Tables: m.opts.Stats.Tables(), CacheHits: hits, CacheMisses: misses}, nil
 }
 
 // Statements merges the statement statistics of all nodes that answer, ordered by key. ResetAt is

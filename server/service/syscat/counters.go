@@ -47,21 +47,22 @@ func (r *Reader) counters() monitor.Counters {
 }
 
 func (r *Reader) databaseStatisticRows(e *emitter) error {
-	totals, sessions := r.counters().Databases, map[string]int{}
+	counters, sessions := r.counters(), map[string]int{}
 	for _, s := range r.sessions() {
 		if !s.IsJob {
 			sessions[s.Database]++
 		}
 	}
 	r.each("pg_database", func(w row) {
-		t := totals[schema.ObjectID(w.oid("oid"))]
+		t := counters.Databases[schema.ObjectID(w.oid("oid"))]
 		var active time.Duration
 		for i := range t.Kinds {
 			active += t.Kinds[i].Time
 		}
 		e.add(w.oid("oid"), w.text("datname"), sessions[w.text("datname")], t.Commits, t.Rollbacks, t.RowsRead, t.RowsReturned,
 			t.RowsInserted, t.RowsUpdated, t.RowsDeleted, 0, t.Deadlocks, milliseconds(float64(active)), t.Sessions,
-			0, 0, 0, 0, 0, 0) // not counted, but postgres_exporter skips a database that has NULL here
+			counters.CacheMisses, counters.CacheHits,
+			0, 0, 0, 0) // not counted, but postgres_exporter skips a database that has NULL here
 	})
 	return nil
 }
