@@ -36,10 +36,10 @@ func (b *binder) createAggregate(s *ast.CreateAggregate) (*bound.Statement, erro
 	}
 	var transition, final ast.Name
 	for _, option := range s.Options {
-		switch name := strings.TrimSuffix(option.Name, "1"); {
-		case name == "sfunc":
+		switch name := strings.TrimSuffix(option.Name, "1"); name {
+		case "sfunc":
 			transition = attributeName(option)
-		case name == "finalfunc":
+		case "finalfunc":
 			final = attributeName(option)
 		default:
 			if err := b.setAggregateAttribute(st, f, name, option); err != nil {
