@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/expr"
@@ -92,6 +93,11 @@ func (b *Binder) inRefresh(t *schema.Table, owner schema.ObjectID, refs []schema
 	in.Options.SessionUser = cmp.Or(b.Options.SessionUser, b.Options.User)
 	if role := b.View().ObjectByID(owner); role != nil {
 		in.Options.User = role.Name
+	}
+	// A role that only has MAINTAIN must not choose what the names in the owner's functions mean.
+	if !privilege.Owns(b.View(), b.User(), owner) {
+		in.Options.Temporary = resolve.Temporary{}
+		in.Options.SearchPath = in.UsablePath([]string{"$user", "public"})
 	}
 	return in
 }

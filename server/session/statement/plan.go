@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/server/protocol/copyio"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/service/stats"
@@ -285,12 +286,15 @@ func (st *Statement) reading(now *value.Settings) *value.Settings {
 // Options returns the options for planning over view, with the given types of parameters.
 func (ps *Plans) Options(view *catalog.View, given []types.Type, values *value.Settings) planner.Options {
 	r := ps.runner
-	nodes := r.Engine.Cluster.View()
+	nodes, temporary := r.Engine.Cluster.View(), r.Temporary.Options()
+	if r.Identity.hidesTemporary { // the SET clause of an inlined function would put it back on the path
+		temporary = resolve.Temporary{}
+	}
 	return planner.Options{
 		Catalog: tables{r.Engine, view, ps.indexesAt(), r.Vars.Values().IsDump}, SearchPath: r.Identity.SearchPath(), Database: r.database,
 		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.Tx.statisticsOf, View: view,
 		User: r.Identity.UserName(), SessionUser: r.Vars.Values().SessionUser, Accounts: accounts{r},
-		Temporary:     r.Temporary.Options(),
+		Temporary:     temporary,
 		ForcesBuckets: r.Vars.Values().ForcesBuckets,
 		Off:           r.Vars.Values().Off,
 		Check:         r.CheckCanceled,

@@ -26,6 +26,8 @@ type Identity struct {
 	// assumed are the roles that the session has been, by name: one of the same name
 	// that is made later is another. It grows with the roles that SET ROLE names.
 	assumed map[string]schema.ObjectID
+	// hidesTemporary keeps the temporary namespace off the search path; see CallAsViewOwner.
+	hidesTemporary bool
 	// configuring guards Runner.Vars between the goroutines of a statement that calls set_config.
 	configuring sync.Mutex
 }
@@ -181,13 +183,13 @@ func (who *Identity) configuredPath() []string {
 func (who *Identity) SearchPath() []string {
 	r := who.runner
 	path := who.configuredPath()
-	at := slices.Index(path, "pg_temp")
+	at, hasTemporary := slices.Index(path, "pg_temp"), r.Temporary.made && !who.hidesTemporary
 	switch {
-	case at < 0 && !r.Temporary.made:
+	case at < 0 && !hasTemporary:
 		return path
 	case at < 0:
 		return append([]string{r.Temporary.namespace}, path...)
-	case !r.Temporary.made:
+	case !hasTemporary:
 		return slices.Delete(slices.Clone(path), at, at+1)
 	}
 	path = slices.Clone(path)

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/session/udf"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -30,8 +31,20 @@ func (who *Identity) CallAsViewOwner(q *op.Context, site *system.RoutineSite, ar
 	if owner == nil {
 		return vector.Datum{}, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", q.Session.User)
 	}
+	caller, err := who.Authority()
+	if err != nil {
+		return vector.Datum{}, err
+	}
 	r.saveForRestart()
 	defer r.Vars.Restore(r.Vars.Save())
+	// A role that only has MAINTAIN could run its own code as the owner, if it chose what the function's names mean.
+	if !privilege.Owns(caller.View, caller.Current.ID, owner.ID) {
+		defer func(was bool) { who.hidesTemporary = was }(who.hidesTemporary)
+		who.hidesTemporary = true
+		if err := r.Vars.Set(settings.Local, "search_path", `"$user", public`); err != nil {
+			return vector.Datum{}, err
+		}
+	}
 	if err := (routineSession{r}).BecomeRole(owner.ID); err != nil {
 		return vector.Datum{}, err
 	}
