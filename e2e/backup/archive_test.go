@@ -253,6 +253,12 @@ func TestCopiesLeaveTheArchiveAlone(t *testing.T) {
 	require.Equal(t, "2\n144", psql(t, restored, dropBefore(7), countArchived))
 	refuses(t, original, "has taken over", dropBefore(7))
 
+	// The original's files know a column only by its old name, and a policy must not take its values for NULL.
+	hidden := "SELECT count(*) FROM read_parquet('" + place + "/fasti.public.cpu/*.parquet') WHERE m IS NULL"
+	psql(t, restored, "ALTER TABLE cpu RENAME n TO m", "ALTER TABLE cpu ENABLE ROW LEVEL SECURITY")
+	refuses(t, restored, "may have been renamed", hidden)
+	psql(t, restored, "ALTER TABLE cpu RENAME m TO n", "ALTER TABLE cpu DISABLE ROW LEVEL SECURITY")
+
 	// A table that comes back goes on in its folder.
 	psql(t, restored, "DROP TABLE cpu", "SELECT fasti.undrop('cpu')")
 	refuses(t, restored, "no superuser has called", dropBefore(9))

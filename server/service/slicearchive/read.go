@@ -3,6 +3,7 @@ package slicearchive
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -32,6 +33,8 @@ const (
 
 	undefinedFile = "58P01"
 )
+
+var errRenamed = errors.New("the table has row security, and the file lacks a column that may have been renamed")
 
 // TableOf returns the table that has archived its rows in a folder, or 0.
 func (s *Service) TableOf(ctx context.Context, folder string) (schema.TableID, error) {
@@ -220,9 +223,25 @@ func (r *fileReader) openFile() (err error) {
 	}
 	r.wanted, r.time, r.nextGroup, r.buffered = r.wanted[:0], find(t.Time), 0, min(int64(buffer*columns), r.file.Bytes)
 	for _, ordinal := range r.node.Columns {
-		r.wanted = append(r.wanted, find(ordinal))
+		wanted := find(ordinal)
+		// A policy that saw NULL in place of a renamed column's values might show rows that it is meant to hide.
+		if wanted.Column < 0 && !isOwn && t.RowSecurity.Enabled && r.hasOtherColumns() {
+			return fmt.Errorf("%w: \"%s\"", errRenamed, t.Columns[ordinal].Name)
+		}
+		r.wanted = append(r.wanted, wanted)
 	}
 	return nil
+}
+
+// hasOtherColumns reports whether the current file has a column whose name the table does not have.
+func (r *fileReader) hasOtherColumns() bool {
+	for _, stored := range r.in.Columns() {
+		isStored := func(c schema.Column) bool { return stored.Name == c.Name || stored.Name == c.Name+"_exact" }
+		if !slices.ContainsFunc(r.node.Table.Columns, isStored) {
+			return true
+		}
+	}
+	return false
 }
 
 // fill decodes the next batches of the current file.
@@ -266,7 +285,7 @@ func (r *fileReader) explain(err error) error {
 		return sqlerr.New(undefinedFile, "archived file %s is missing", name)
 	case r.failure != nil:
 		return errArchive(r.node.Table, r.failure)
-	case errors.Is(err, parquetfile.ErrType):
+	case errors.Is(err, parquetfile.ErrType), errors.Is(err, errRenamed):
 		return sqlerr.New(sqlerr.DatatypeMismatch, "could not read archived file %s: %v", name, err).
 			WithHint("Leave that column or those times out, or use fasti restore, which chooses types that hold all values.")
 	}
