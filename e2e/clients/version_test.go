@@ -96,6 +96,17 @@ func TestDumpsOfEachVersion(t *testing.T) {
 	}
 }
 
+// TestDumpOfGrantOptions: pg_dump does not know MAINTAIN, and must not add its grant option by writing ALL.
+func TestDumpOfGrantOptions(t *testing.T) {
+	gotest.Slow(t)
+	dsn := fastitest.Start(t, "--in-memory").DSN()
+	restore(t, dsn, `CREATE ROLE keeper; CREATE TABLE t (); GRANT MAINTAIN ON t TO keeper;
+		GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, TRIGGER ON t TO keeper WITH GRANT OPTION`)
+	text := printed(t, "", fastitest.Postgres15Program("pg_dump"), dsn)
+	require.Contains(t, text, "GRANT TRIGGER ON TABLE public.t TO keeper WITH GRANT OPTION")
+	require.NotContains(t, text, "GRANT ALL")
+}
+
 // TestDumpOfMemberships: pg_dumpall keeps the options of memberships, or refuses if it is too old to read them.
 func TestDumpOfMemberships(t *testing.T) {
 	gotest.Slow(t)

@@ -106,8 +106,6 @@ func (g granting) add(role, member *schema.Object, options ast.MembershipOptions
 	switch {
 	case role.ID == schema.DatabaseOwner:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "role \"%s\" cannot have explicit members", role.Name)
-	case (role.ID == schema.MaintainAll || member.ID == schema.MaintainAll) && requireMaintain(g.Resolver) != nil:
-		return requireMaintain(g.Resolver)
 	case g.belongs(role.ID, member.ID):
 		return sqlerr.New(sqlerr.InvalidGrantOperation, "role \"%s\" is a member of role \"%s\"", role.Name, member.Name)
 	}

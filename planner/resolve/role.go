@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -33,6 +34,10 @@ func (r *Resolver) LookupRole(name string) (*schema.Object, error) {
 		return nil, sqlerr.New(sqlerr.ReservedName, "role name \"none\" is reserved")
 	}
 	if o := r.View().Object(schema.RoleObject, "", name); o != nil {
+		// The previous release does not know this role, so no grant or owner may name it before the upgrade is final.
+		if o.ID == schema.MaintainAll {
+			return o, r.RequireLevel(cluster.LevelMaintain, "the role "+name)
+		}
 		return o, nil
 	}
 	return nil, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", name)

@@ -48,15 +48,16 @@ func (r *Reader) acl(list []schema.Grant) any {
 	return items
 }
 
-// dumpedGrants splits each entry that has all privileges on a table but MAINTAIN, if the reader is pg_dump.
-// Before version 17, it would write such an entry as GRANT ALL, which includes MAINTAIN.
+// dumpedGrants splits each entry that has all privileges on a table but MAINTAIN, or all grant options but that one,
+// if the reader is pg_dump. Before version 17, it would write such an entry as GRANT ALL, which includes MAINTAIN.
 func (r *Reader) dumpedGrants(list []schema.Grant) (dumped []schema.Grant) {
 	if r.dump != DumpReads || r.version >= 17 {
 		return list
 	}
+	const older = schema.TablePrivileges &^ schema.Maintain
 	for _, g := range list {
 		switch {
-		case g.Privileges != schema.TablePrivileges&^schema.Maintain:
+		case g.Privileges != older && g.GrantOption != older:
 		case g.Grantee == g.Grantor: // the owner has it anyway
 			g.Privileges |= schema.Maintain
 		default:
