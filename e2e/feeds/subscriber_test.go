@@ -26,7 +26,7 @@ var subscriberFlags = []string{"-c", "fsync=off", "-c", "wal_retrieve_retry_inte
 const (
 	// The hypertable has no key, so a transaction that is applied twice shows in its checksum.
 	subscribedTables = `CREATE TABLE cpu (ts timestamptz NOT NULL, n bigint, note text) /*fasti WITH (tsdb.hypertable, tsdb.partition_column = 'ts')*/;
-		CREATE TABLE jobs (id bigserial PRIMARY KEY, attempts int NOT NULL DEFAULT 0, payload jsonb) /*fasti WITH (partitions = 3)*/;
+		CREATE TABLE jobs (id bigserial PRIMARY KEY, attempts int NOT NULL DEFAULT 0, payload jsonb, twice int GENERATED ALWAYS AS (attempts * 2) STORED) /*fasti WITH (partitions = 3)*/;
 		CREATE TABLE gate (n int)`
 	checksums = `SELECT (SELECT count(*) || ' ' || md5(string_agg(extract(epoch FROM ts) || md5(note) || n, ',' ORDER BY n, ts, md5(note))) FROM cpu) || ' ' ||
 		(SELECT count(*) || ' ' || md5(string_agg(jobs::text, ',' ORDER BY id)) FROM jobs) || ' ' || (SELECT count(*) FROM gate)`

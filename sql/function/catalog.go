@@ -356,7 +356,7 @@ pg_control_checkpoint() checkpoint_lsn:pg_lsn,redo_lsn:pg_lsn,redo_wal_file:text
 pg_copy_logical_replication_slot(name,name) slot_name:name,lsn:pg_lsn v
 pg_copy_logical_replication_slot(name,name,bool) slot_name:name,lsn:pg_lsn v
 pg_copy_logical_replication_slot(name,name,bool,name) slot_name:name,lsn:pg_lsn v
-pg_get_publication_tables(text...) pubid:oid,relid:oid,attrs:_int2,qual:text s
+pg_get_publication_tables(text...) pubid:oid,relid:oid,attrs:int2vector,qual:text s
 pg_create_logical_replication_slot(name,name,bool,bool) slot_name:name,lsn:pg_lsn v
 pg_create_physical_replication_slot(name,bool,bool) slot_name:name,lsn:pg_lsn v
 pg_replication_slot_advance(name,pg_lsn) slot_name:name,end_lsn:pg_lsn v

@@ -31,6 +31,8 @@ func (s *Signature) Columns(result types.Type) []Column {
 	for i, o := range s.Outs {
 		if cols[i] = (Column{o.Name, types.Of(o.Type)}); o.Type == Any || o.Type.IsPolymorphic() {
 			cols[i].Type = result
+		} else if o.IsVector {
+			cols[i].Type = types.Vector(types.Int2)
 		}
 	}
 	return cols

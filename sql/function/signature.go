@@ -92,6 +92,8 @@ type Signature struct {
 type Out struct {
 	Name string
 	Type types.ID
+	// IsVector makes an array of int2 an int2vector.
+	IsVector bool
 }
 
 // Arg returns the declared type of argument i of a call, which is within the

@@ -178,7 +178,11 @@ func (t *table) outs(text, line string) []Out {
 	var outs []Out
 	for c := range strings.SplitSeq(text, ",") {
 		name, typ, _ := strings.Cut(c, ":")
-		outs = append(outs, Out{Name: name, Type: t.typeNamed(typ, line)})
+		if typ == "int2vector" {
+			outs = append(outs, Out{Name: name, Type: types.Int2.Array(), IsVector: true})
+		} else {
+			outs = append(outs, Out{Name: name, Type: t.typeNamed(typ, line)})
+		}
 	}
 	return outs
 }

@@ -323,6 +323,7 @@ func (r *Reader) dependRows(e *emitter) error {
 	defaults, rules, kinds := r.catalogOID("pg_attrdef"), r.catalogOID("pg_rewrite"), r.catalogOID("pg_type")
 	r.addTriggerDependencies(e)
 	r.routineDependencies(e)
+	r.addPublicationDependencies(e)
 	r.addIndexLiteralDependencies(e)
 	for _, own := range []schema.ObjectID{schema.FastiNamespace, schema.TimescaleSchema} {
 		e.add(namespaces, uint32(own), 0, r.catalogOID("pg_extension"), oidExtension, 0, "e")

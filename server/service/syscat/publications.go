@@ -1,13 +1,16 @@
 package syscat
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // publicationSources are the catalogs of publications.
@@ -42,7 +45,7 @@ func publicationSources() map[string]source {
 		"pg_publication_tables": each(func(r *Reader, e *emitter, o *schema.Object) {
 			for _, t := range r.publishedTables(o) {
 				var columns []string
-				for i := range t.Columns {
+				for _, i := range publishedColumns(t) {
 					columns = append(columns, t.Columns[i].Name)
 				}
 				e.add(o.Name, t.Namespace, t.Name, columns, nil)
@@ -57,6 +60,32 @@ func (r *Reader) publishedTables(o *schema.Object) []*schema.Table {
 		i := t.Feed.Find(o)
 		return i < 0 || t.Feed.Publications[i].Root.Height > 0 || t.Partitioning != nil && !o.Publication.IsViaRoot
 	})
+}
+
+// publishedColumns returns the ordinals of the columns that a feed sends. A subscriber of PostgreSQL 18 copies exactly these.
+func publishedColumns(t *schema.Table) (ordinals []int) {
+	for i := range t.Columns {
+		if !t.Columns[i].Generated {
+			ordinals = append(ordinals, i)
+		}
+	}
+	return ordinals
+}
+
+// addPublicationDependencies lets a parallel pg_restore create a publication and its members before it joins them.
+func (r *Reader) addPublicationDependencies(e *emitter) {
+	publications := r.catalogOID("pg_publication")
+	for _, link := range []struct{ catalog, publication, member, memberCatalog string }{
+		{"pg_publication_rel", "prpubid", "prrelid", "pg_class"},
+		{"pg_publication_namespace", "pnpubid", "pnnspid", "pg_namespace"},
+	} {
+		for _, o := range r.view.Objects(schema.PublicationObject) {
+			for _, w := range r.find(link.catalog, link.publication, uint32(o.ID)) {
+				e.add(r.catalogOID(link.catalog), w.oid("oid"), 0, publications, uint32(o.ID), 0, "a")
+				e.add(r.catalogOID(link.catalog), w.oid("oid"), 0, r.catalogOID(link.memberCatalog), w.oid(link.member), 0, "a")
+			}
+		}
+	}
 }
 
 // tablesOfPublications is pg_get_publication_tables. With VARIADIC, its one argument is an array of names.
@@ -76,7 +105,12 @@ func (r *Reader) tablesOfPublications(isSpread bool) func(*op.Context, []vector.
 				return sqlerr.New(sqlerr.UndefinedObject, "publication \"%s\" does not exist", name.S)
 			}
 			for _, t := range r.publishedTables(o) {
-				if err := add([]vector.Datum{number(o.ID), number(t.ID), vector.NullDatum, vector.NullDatum}); err != nil {
+				numbers := strings.Trim(fmt.Sprint(ids(t, publishedColumns(t))), "[]")
+				columns, err := value.Parse(types.Vector(types.Int2), numbers, value.Default())
+				if err == nil {
+					err = add([]vector.Datum{number(o.ID), number(t.ID), columns, vector.NullDatum})
+				}
+				if err != nil {
 					return err
 				}
 			}
