@@ -96,6 +96,19 @@ func TestDumpsOfEachVersion(t *testing.T) {
 	}
 }
 
+// TestMaintenancePrograms runs the programs of a nightly cleanup, which choose their statements by the server's version.
+func TestMaintenancePrograms(t *testing.T) {
+	gotest.Slow(t)
+	dsn := fastitest.Start(t, "--in-memory").DSN()
+	restore(t, dsn, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	for _, program := range []func(string) string{fastitest.Postgres15Program, fastitest.PostgresProgram} {
+		for _, option := range []string{"--analyze", "--analyze-only", "--jobs=2", "--full"} {
+			require.Contains(t, printed(t, "", program("vacuumdb"), "--echo", option, dsn), "public.t;", option)
+		}
+	}
+	require.Contains(t, printed(t, "", fastitest.PostgresProgram("vacuumdb"), "--echo", "--no-process-main", dsn), "PROCESS_MAIN")
+}
+
 // TestDumpOfGrantOptions: pg_dump does not know MAINTAIN, and must not add its grant option by writing ALL.
 func TestDumpOfGrantOptions(t *testing.T) {
 	gotest.Slow(t)

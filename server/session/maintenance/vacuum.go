@@ -30,6 +30,10 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 	} else if r.Tx.InBlock() {
 		return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "VACUUM cannot run inside a transaction block")
 	}
+	// vacuumdb ends with this option, which only renews PostgreSQL's oldest transaction ID.
+	if slices.Contains(st.Options, "only_database_stats") {
+		return tag, nil
+	}
 	a, err := r.Identity.Authority()
 	if err != nil {
 		return "", err

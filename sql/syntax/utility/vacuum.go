@@ -12,7 +12,7 @@ import (
 // skip_locked.
 var vacuumOptions = []string{
 	"analyze", "disable_page_skipping", "freeze", "full", "index_cleanup", "parallel", "process_toast", "skip_locked", "truncate", "verbose",
-	"buffer_usage_limit", "skip_database_stats",
+	"buffer_usage_limit", "skip_database_stats", "only_database_stats", "process_main",
 }
 
 // vacuum reads VACUUM and ANALYZE.
@@ -71,11 +71,10 @@ func (p *parser) vacuumOption(s *ast.Vacuum) {
 		command, known = "ANALYZE", o.Name == "verbose" || o.Name == "skip_locked" || o.Name == "buffer_usage_limit"
 	}
 	switch {
-	case !s.AnalyzeOnly && (o.Name == "process_main" || o.Name == "only_database_stats"):
-		p.later(sqlerr.NotSupported("VACUUM option %s", o.Name).At(o.Pos))
 	case !known:
 		p.later(sqlerr.New(sqlerr.SyntaxError, "unrecognized %s option \"%s\"", command, o.Name).At(o.Pos))
 	case o.Name == "index_cleanup" || o.Name == "parallel" || o.Name == "buffer_usage_limit" || o.Name == "skip_database_stats":
+	case o.Name == "process_main": // Fasti keeps long values with their rows, so it cannot leave the rows out.
 	case p.boolean(o):
 		s.Options = append(s.Options, o.Name)
 	}
