@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/cluster"
@@ -17,6 +18,8 @@ type granting struct {
 	change  *bound.Change
 	st      *bound.Statement
 	grantor schema.ObjectID
+	// namesGrantor says that the statement has GRANTED BY, as those of pg_dumpall do.
+	namesGrantor bool
 }
 
 // grantRole binds GRANT and REVOKE of roles.
@@ -29,7 +32,7 @@ func (b *binder) grantRole(s *ast.Grant) (*bound.Statement, error) {
 		if err != nil {
 			return nil, err
 		}
-		g.grantor = o.ID
+		g.grantor, g.namesGrantor = o.ID, true
 	}
 	var members []*schema.Object
 	for _, name := range s.Grantees {
@@ -116,6 +119,14 @@ func (g granting) add(role, member *schema.Object, options ast.MembershipOptions
 		return g.setOptions(r, &r.Members[len(r.Members)-1], options)
 	}
 	m, before := &r.Members[i], r.Members[i]
+	if g.isSecondGrantor(before) {
+		// PostgreSQL keeps both grants, and the member has each option that either one gives.
+		options = ast.MembershipOptions{
+			Admin:   new(m.Admin || *cmp.Or(options.Admin, new(false))),
+			Inherit: new(r.Inherits(before) || *cmp.Or(options.Inherit, &r.Inherit)),
+			Set:     new(!m.DeniesSet || *cmp.Or(options.Set, new(true))),
+		}
+	}
 	err := g.setOptions(r, m, options)
 	if *m == before {
 		g.st.Notice("role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)
@@ -123,6 +134,12 @@ func (g granting) add(role, member *schema.Object, options ast.MembershipOptions
 		m.Grantor = g.grantor
 	}
 	return err
+}
+
+// isSecondGrantor reports whether the statement names another grantor than that of m. All superusers count as one.
+func (g granting) isSecondGrantor(m schema.Member) bool {
+	areSuperusers := privilege.Superuser(g.View(), g.grantor) && privilege.Superuser(g.View(), m.Grantor)
+	return g.namesGrantor && g.grantor != m.Grantor && !areSuperusers
 }
 
 // remove ends a membership, or only turns off an option if one is named.
