@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/dejaq/fasti/internal/gotest"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -64,7 +63,7 @@ func (w *world) withholdFrom(n *node, group schema.GroupID, change func(*replica
 	return func() { w.net.drops.Store(nil) }
 }
 
-func isAppend(m *replica.Message) bool { return m.GetType() == pb.MsgApp }
+func isAppend(m *replica.Message) bool { return m.GetType().String() == "MsgApp" }
 
 // TestFollowerScenarios arranges the coincidences in which a follower lacks what a query must see. The history is then
 // checked like that of any world.
