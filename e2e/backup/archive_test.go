@@ -253,11 +253,15 @@ func TestCopiesLeaveTheArchiveAlone(t *testing.T) {
 	require.Equal(t, "2\n144", psql(t, restored, dropBefore(7), countArchived))
 	refuses(t, original, "has taken over", dropBefore(7))
 
-	// The original's files know a column only by its old name, and a policy must not take its values for NULL.
-	hidden := "SELECT count(*) FROM read_parquet('" + place + "/fasti.public.cpu/*.parquet') WHERE m IS NULL"
-	psql(t, restored, "ALTER TABLE cpu RENAME n TO m", "ALTER TABLE cpu ENABLE ROW LEVEL SECURITY")
-	refuses(t, restored, "may have been renamed", hidden)
-	psql(t, restored, "ALTER TABLE cpu RENAME m TO n", "ALTER TABLE cpu DISABLE ROW LEVEL SECURITY")
+	// The original's files know a column only by its old name, which a new column may have taken.
+	archived := " FROM read_parquet('" + place + "/fasti.public.cpu/*.parquet')"
+	psql(t, restored, "ALTER TABLE cpu ADD later int")
+	require.Equal(t, "144|0", psql(t, restored, "SELECT count(n), count(later)"+archived))
+	psql(t, restored, "ALTER TABLE cpu RENAME n TO secret", "ALTER TABLE cpu RENAME later TO n")
+	refuses(t, restored, "may have been renamed", "SELECT count(secret)"+archived)
+	refuses(t, restored, "may have been renamed", "SELECT count(n)"+archived)
+	require.Equal(t, "144", psql(t, restored, "SELECT count(ts)"+archived))
+	psql(t, restored, "ALTER TABLE cpu DROP n", "ALTER TABLE cpu RENAME secret TO n")
 
 	// A table that comes back goes on in its folder.
 	psql(t, restored, "DROP TABLE cpu", "SELECT fasti.undrop('cpu')")

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/operator/scan"
@@ -34,7 +35,7 @@ const (
 	undefinedFile = "58P01"
 )
 
-var errRenamed = errors.New("the table has row security, and the file lacks a column that may have been renamed")
+var errRenamed = errors.New("may have been renamed since another table wrote the file")
 
 // TableOf returns the table that has archived its rows in a folder, or 0.
 func (s *Service) TableOf(ctx context.Context, folder string) (schema.TableID, error) {
@@ -223,25 +224,35 @@ func (r *fileReader) openFile() (err error) {
 	}
 	r.wanted, r.time, r.nextGroup, r.buffered = r.wanted[:0], find(t.Time), 0, min(int64(buffer*columns), r.file.Bytes)
 	for _, ordinal := range r.node.Columns {
-		wanted := find(ordinal)
-		// A policy that saw NULL in place of a renamed column's values might show rows that it is meant to hide.
-		if wanted.Column < 0 && !isOwn && t.RowSecurity.Enabled && r.hasOtherColumns() {
-			return fmt.Errorf("%w: \"%s\"", errRenamed, t.Columns[ordinal].Name)
+		// A wrong guess would lose a column's history, or show values that a privilege or a policy hides.
+		if !isOwn && !r.isMatchedByName(ordinal) {
+			return fmt.Errorf("column \"%s\" %w", t.Columns[ordinal].Name, errRenamed)
 		}
-		r.wanted = append(r.wanted, wanted)
+		r.wanted = append(r.wanted, find(ordinal))
 	}
 	return nil
 }
 
-// hasOtherColumns reports whether the current file has a column whose name the table does not have.
-func (r *fileReader) hasOtherColumns() bool {
-	for _, stored := range r.in.Columns() {
-		isStored := func(c schema.Column) bool { return stored.Name == c.Name || stored.Name == c.Name+"_exact" }
-		if !slices.ContainsFunc(r.node.Table.Columns, isStored) {
-			return true
+// isMatchedByName reports whether the name of a column can be trusted in the current file, which a predecessor has written.
+func (r *fileReader) isMatchedByName(ordinal int) bool {
+	var stored, present []string
+	for _, c := range r.node.Table.Columns {
+		present = append(present, c.Name)
+	}
+	for _, c := range r.in.Columns() {
+		if name, isExact := strings.CutSuffix(c.Name, "_exact"); !isExact || !slices.Contains(stored, name) {
+			stored = append(stored, c.Name)
 		}
 	}
-	return false
+	if ordinal < len(stored) && stored[ordinal] == present[ordinal] {
+		return true
+	}
+	// The file has all the names up to this one, so none of those columns has been renamed.
+	if !slices.ContainsFunc(present[:ordinal+1], func(name string) bool { return !slices.Contains(stored, name) }) {
+		return true
+	}
+	// Otherwise the column must have been added after all those of the file.
+	return len(stored) <= ordinal && slices.Equal(stored, present[:len(stored)])
 }
 
 // fill decodes the next batches of the current file.
