@@ -34,7 +34,7 @@ var builtForEachRun = map[string][]string{
 		"exchange.sharedReader", "fragment.reader", "fragment.sideReader", "fragment.union", "sort.resumed",
 	},
 	"it builds the operators below it while it runs, so keeping it would save little": {
-		"join.PerRange", "values.Recursive", "values.Steps", "values.WorkScan",
+		"executor.attempt", "join.PerRange", "join.Search", "values.Recursive", "values.Steps", "values.WorkScan",
 	},
 
 	"its provider shows the catalog or the transition tables of one run":   {"values.Virtual"},

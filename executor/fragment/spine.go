@@ -173,6 +173,13 @@ func (f exprMap) aggregate(a *physical.Aggregate) {
 		f.list(&g.Direct, in)
 		f.one(&g.Filter, in)
 		f.keys(&g.Order, in)
+		if g.Fold != nil {
+			stateAndArgs := []physical.Field{{Type: g.Fold.Step.Type()}}
+			for _, arg := range g.Args {
+				stateAndArgs = append(stateAndArgs, physical.Field{Type: arg.Type()})
+			}
+			g.Fold = edited(g.Fold, func(c *physical.Fold) { f.one(&c.Step, stateAndArgs) })
+		}
 	})
 }
 
