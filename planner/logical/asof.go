@@ -21,9 +21,7 @@ func Nearest(c expr.Expr, left, right Set) (by physical.Asof, l, r expr.Expr) {
 	if by == physical.NotAsof {
 		return by, nil, nil
 	}
-	args := c.(expr.Call).Args
-	l, r = args[0], args[1]
-	if !left.Covers(l) { // 5 > 3 is 3 < 5
+	if _, l, r = BinaryCall(c); !left.Covers(l) { // 5 > 3 is 3 < 5
 		l, r = r, l
 		by = map[physical.Asof]physical.Asof{
 			physical.AtOrBefore: physical.AtOrAfter, physical.Before: physical.After,

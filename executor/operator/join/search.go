@@ -2,6 +2,7 @@ package join
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/base/hash"
@@ -34,8 +35,10 @@ type Search struct {
 	rows     *vector.Builder // the chunk
 	partners partners
 	matched  []uint32 // for each row of the chunk, its row in partners.found or NoRow
-	sent     int
-	open     []uint32 // by key, the end of its slots that are still open
+	// The rows of the chunk before sent have been returned, and those from there to decided have their partners.
+	// That is the whole chunk, unless its partners were too wide. Then at most portion rows are decided at a time.
+	sent, decided, portion int
+	open                   []uint32 // by key, the end of its slots that are still open
 
 	pairs         pairWindow
 	ids           []uint32
@@ -64,7 +67,7 @@ func (s *Search) Open(q *op.Context) error {
 	s.q, s.account = q, q.Memory.Child("ASOF join")
 	s.rows, s.ids = vector.NewBuilder(kindsOf(fieldTypes(s.node.Left))...), make([]uint32, vector.MaxRows)
 	s.within, s.step, s.batches = s.distanceLimit(), s.firstStep(), 1
-	s.isDone, s.matched, s.sent = false, nil, 0
+	s.isDone, s.matched, s.sent, s.portion = false, nil, 0, math.MaxInt
 	return s.left.Open(q)
 }
 
@@ -73,9 +76,11 @@ func (s *Search) Next() (*vector.Batch, error) {
 	for s.sent < len(s.matched) || !s.isDone {
 		err := s.q.Check()
 		if err == nil && s.sent == len(s.matched) {
-			if err = s.readChunk(); err == nil {
-				err = s.findPartners()
-			}
+			err = s.readChunk()
+			s.matched, s.sent, s.decided = slices.Repeat([]uint32{vector.NoRow}, s.rows.Len()), 0, 0
+		}
+		if err == nil && s.sent == s.decided {
+			err = s.findPartners()
 		}
 		if err != nil {
 			return nil, s.q.Explain(err)
@@ -94,7 +99,7 @@ func (s *Search) readChunk() error {
 		keyTypes[i] = k.Type()
 	}
 	s.rows.Reset()
-	s.partners.reset(keyTypes, fieldTypes(s.node.Right), s.node.Asof)
+	s.partners.reset(keyTypes, kindsOf(fieldTypes(s.node.Right)), s.node.Asof)
 	for batches := 0; !s.node.IsLimited || batches < s.batches; batches++ {
 		b, err := s.left.Next()
 		if s.isDone = b == nil; s.isDone || err != nil {
@@ -147,7 +152,7 @@ func (s *Search) take(b *vector.Batch) error {
 
 // nextPairs returns the result for the next rows of the chunk, or nil if they have none.
 func (s *Search) nextPairs() (_ *vector.Batch, err error) {
-	from, to := s.sent, min(s.sent+s.q.BatchRows, len(s.matched))
+	from, to := s.sent, min(s.sent+s.q.BatchRows, s.decided)
 	s.sent = to
 	gather := func(keepsUnmatched bool) *vector.Batch {
 		s.lefts, s.rights = s.lefts[:0], s.rights[:0]
@@ -200,12 +205,21 @@ func (s *Search) run(from, to int64) (rows int, err error) {
 				if err != nil {
 					return err
 				}
-				return w.offer(b, cols, func() error { return s.account.Set(s.rows.Bytes() + p.bytes()) })
+				return w.offer(b, cols, s.grown)
 			}, err
 		})
 	}
 	err = errors.Join(err, right.Close())
 	return p.offered, err
+}
+
+// grown accounts for the right rows that the partners have kept, and notes if they are too large.
+func (s *Search) grown() error {
+	// Below these sizes, further runs would cost much and save little.
+	const leastSlots, leastBytes = 256, 4 << 20
+	p := &s.partners
+	p.isFull = len(p.slots) > leastSlots && p.found.Bytes() > max(s.q.OperatorMemory()/2, leastBytes)
+	return s.account.Set(s.rows.Bytes() + p.bytes())
 }
 
 // Close closes the left side.

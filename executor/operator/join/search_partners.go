@@ -26,15 +26,18 @@ type partners struct {
 	keys     *hash.Table // nil without keys
 	flip     int64       // -1 for a join that looks ahead, whose times are complemented, and else 0
 	isStrict bool
+	kinds    []vector.Kind // of the right rows
 
-	// Once sorted, the slots of key k are slots[starts[k]:starts[k+1]], by time. Until then their field found has the key.
+	// added has the slots in the order of their rows, with the key in their field found.
+	added []slot
+	// The chosen slots of key k are slots[starts[k]:starts[k+1]], by time.
 	slots  []slot
 	starts []uint32
-	spare  []slot
 
 	mu      sync.Mutex // guards the fields below, and best and found of the slots, while workers offer rows
 	found   *vector.Builder
 	offered int
+	isFull  bool // found is too large, so that further rows are ignored and the slots are incomplete
 }
 
 // instant returns an integer that is ordered like a row's time.
@@ -49,8 +52,9 @@ func instant(v *vector.Vector, row uint16) int64 {
 	return int64(math.Copysign(1, x)) * int64(math.Float64bits(math.Abs(x)))
 }
 
-func (p *partners) reset(keys, right []types.Type, by physical.Asof) {
-	p.slots, p.found, p.isStrict = p.slots[:0], vector.NewBuilder(kindsOf(right)...), by == physical.Before || by == physical.After
+func (p *partners) reset(keys []types.Type, right []vector.Kind, by physical.Asof) {
+	p.added, p.kinds, p.found = p.added[:0], right, vector.NewBuilder(right...)
+	p.isStrict = by == physical.Before || by == physical.After
 	if by == physical.AtOrAfter || by == physical.After {
 		p.flip = -1
 	}
@@ -67,16 +71,16 @@ func (p *partners) add(key uint32, time int64, row uint32) {
 		}
 		time--
 	}
-	if len(p.slots) == cap(p.slots) {
-		p.slots = slices.Grow(p.slots, len(p.slots)) // append alone would copy a large chunk five times
+	if len(p.added) == cap(p.added) {
+		p.added = slices.Grow(p.added, len(p.added)) // append alone would copy a large chunk five times
 	}
-	p.slots = append(p.slots, slot{time: time, row: row, found: key})
+	p.added = append(p.added, slot{time: time, row: row, found: key})
 }
 
 // bytes returns the memory of the slots, of their keys and of the right rows.
 func (p *partners) bytes() int64 {
-	const bytesPerSlot = 3*24 + 4 // with room to grow, the spare, and the row's partner
-	n := bytesPerSlot*int64(len(p.slots)) + p.found.Bytes()
+	const bytesPerSlot = 3*24 + 4 // with room to grow, the chosen copy, and the row's partner
+	n := bytesPerSlot*int64(len(p.added)) + p.found.Bytes()
 	if p.keys != nil {
 		n += p.keys.Bytes()
 	}
@@ -86,28 +90,35 @@ func (p *partners) bytes() int64 {
 // expectedBytes is bytes with a guess for the right rows.
 func (p *partners) expectedBytes() int64 {
 	const bytesPerValue = 16
-	return p.bytes() + bytesPerValue*int64(len(p.slots)*len(p.found.Columns()))
+	return p.bytes() + bytesPerValue*int64(len(p.added)*len(p.kinds))
 }
 
-// sort orders the slots by key and time. The rows of a key are often in the order of time already.
-func (p *partners) sort() {
+// choose makes empty slots for the rows [from, to) of the chunk, in the order of key and time. The rows of a key
+// are often in the order of time already.
+func (p *partners) choose(from, to int) {
+	slotsBefore := func(row int) int {
+		n, _ := slices.BinarySearchFunc(p.added, row, func(s slot, row int) int { return int(s.row) - row })
+		return n
+	}
+	chosen := p.added[slotsBefore(from):slotsBefore(to)]
+	p.found, p.isFull = vector.NewBuilder(p.kinds...), false
 	keys := 1
 	if p.keys != nil {
 		keys = p.keys.Len()
 	}
 	p.starts = make([]uint32, keys+1)
-	for _, s := range p.slots {
+	for _, s := range chosen {
 		p.starts[s.found+1]++
 	}
 	for k := range keys {
 		p.starts[k+1] += p.starts[k]
 	}
-	next, sorted := slices.Clone(p.starts), slices.Grow(p.spare[:0], len(p.slots))[:len(p.slots)]
-	for _, s := range p.slots {
-		sorted[next[s.found]] = slot{time: s.time, row: s.row, found: vector.NoRow}
+	next := slices.Clone(p.starts)
+	p.slots = slices.Grow(p.slots[:0], len(chosen))[:len(chosen)]
+	for _, s := range chosen {
+		p.slots[next[s.found]] = slot{time: s.time, row: s.row, found: vector.NoRow}
 		next[s.found]++
 	}
-	p.slots, p.spare = sorted, p.slots
 	for k := range keys {
 		slices.SortFunc(p.slots[p.starts[k]:p.starts[k+1]], func(a, b slot) int { return cmp.Compare(a.time, b.time) })
 	}
@@ -178,6 +189,9 @@ func (w *offerer) offer(b *vector.Batch, cols []*vector.Vector, grown func() err
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.isFull {
+		return nil
+	}
 	p.offered, w.taken = p.offered+len(rows.Sel), w.taken[:0]
 	first := uint32(p.found.Len())
 	for _, o := range w.offers {

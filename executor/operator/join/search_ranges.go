@@ -21,19 +21,26 @@ import (
 // runRows is how many right rows cost about as much as starting a run.
 const runRows = 16 << 10
 
-// findPartners fills s.matched for the chunk.
+// findPartners fills s.matched for the next rows of the chunk. Nobody knows beforehand how wide their partners
+// are, so it starts again with fewer rows if those do not fit in memory.
 func (s *Search) findPartners() (err error) {
-	p := &s.partners
-	s.matched, s.sent = slices.Repeat([]uint32{vector.NoRow}, s.rows.Len()), 0
-	switch p.sort(); {
-	case len(p.slots) == 0:
-	case s.node.First == 0:
-		_, err = s.run(math.MinInt64, math.MaxInt64)
-	default:
-		err = s.walkBack()
+	for p := &s.partners; ; s.portion = (s.decided - s.sent) / 4 {
+		s.decided = s.sent + min(s.portion, len(s.matched)-s.sent)
+		switch p.choose(s.sent, s.decided); {
+		case len(p.slots) == 0:
+		case s.node.First == 0:
+			_, err = s.run(math.MinInt64, math.MaxInt64)
+		default:
+			err = s.walkBack()
+		}
+		if err != nil {
+			return err
+		}
+		if !p.isFull {
+			p.assign(s.matched)
+			return nil
+		}
 	}
-	p.assign(s.matched)
-	return err
 }
 
 // walkBack runs the right side until no slot is open.
@@ -51,7 +58,7 @@ func (s *Search) walkBack() error {
 			s.step, from, width = max(width, s.firstStep()), back(earliest, margin), margin
 		}
 		rows, err := s.run(from, to)
-		if err != nil {
+		if err != nil || p.isFull {
 			return err
 		}
 		closed, latest, isOpen := s.closeSlots(from)
