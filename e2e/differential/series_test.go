@@ -71,7 +71,13 @@ func TestSeriesCostWhatTheyReturn(t *testing.T) {
 	for _, right := range []string{"quotes", "(SELECT 1 AS sym, timestamptz '2025-03-01Z' + g * interval '7 s' AS ts, g AS bid FROM generate_series(1, 500000) g)"} {
 		requireSameRows(t, c, plain, "SELECT count(*), sum(q.bid::int8 * t.bid) FROM quotes t ASOF JOIN "+right+" q ON t.sym = q.sym AND t.ts > q.ts WHERE t.bid < 20")
 	}
-	mustRun(t, "RESET max_query_memory", c)
+	// The partners of one chunk take 80 MB, although its left rows fit.
+	mustRun(t, `CREATE TABLE books WITH (order_by = 'sym, ts', slice = '1 day') AS SELECT ts, sym, rpad(ts::text, 2000, bid::text) AS book
+		FROM quotes WHERE sym = 1 AND ts < '2025-03-29Z'; ANALYZE books; SET work_mem = '16MB'; SET max_query_memory = '64MB'`, c)
+	const books = `SELECT count(*), count(*) FILTER (WHERE book = rpad(t.ts::text, 2000, bid::text))
+		FROM (SELECT * FROM quotes WHERE sym = 1 AND ts < '2025-03-28Z') t ASOF LEFT JOIN books b ON t.sym = b.sym AND t.ts >= b.ts AND bid <> 7`
+	requireSameRows(t, c, plain, books)
+	mustRun(t, "RESET max_query_memory; SET work_mem = '256kB'", c)
 
 	// Summaries of rows that are stored in order sort only their runs. A late row makes them sort all rows.
 	const summaries = `SELECT sym, round(average(time_weight('linear', ts, bid))::numeric, 6), num_resets(counter_agg(ts, bid)), increase(bid, ts),
@@ -79,8 +85,59 @@ func TestSeriesCostWhatTheyReturn(t *testing.T) {
 	requireSameRows(t, c, plain, summaries)
 	require.NotContains(t, planOf(t, c, summaries), "Sort After All")
 	require.Contains(t, planOf(t, c, summaries), "Partial")
+	// These have equal times within and between runs, runs of one and two rows, gaps, and groups without values.
+	// All areas are sums of small multiples of 2²⁰, so that no order of adding rounds them.
+	mustRun(t, `CREATE TABLE ticks (ts timestamptz, sym int, v float8, method text) WITH (order_by = 'sym, ts', slice = '1 hour');
+		INSERT INTO ticks SELECT timestamptz '2025-03-01Z' + g / 3 * interval '1048576 microseconds', CASE WHEN g % 4999 < 3 THEN 1 + g % 4999 % 2 WHEN g = 77 THEN 3 ELSE 0 END,
+			nullif(g * 7919 % 13, 0), 'linear' FROM generate_series(1, 40000) g`, c)
+	mustRun(t, "VACUUM (FULL, ANALYZE) ticks", c)
+	const weights = `time_weight('locf', ts, v), time_weight('linear', ts, coalesce(v, 0)), time_weight(method, ts, v), time_weight(NULL, ts, v),
+		time_weight('locf', ts, v) FILTER (WHERE sym = 2 OR v > 11) FROM ticks`
+	for _, sql := range []string{"SELECT sym, " + weights + " GROUP BY 1 ORDER BY 1", "SELECT v, " + weights + " GROUP BY 1 ORDER BY 1", "SELECT " + weights, "SELECT " + weights + " WHERE sym = 0"} {
+		requireSameRows(t, c, plain, sql)
+	}
+	for sql, message := range map[string]string{
+		"SELECT time_weight(CASE WHEN v = 3 THEN 'locf' ELSE method END, ts, v) FROM ticks WHERE sym = 0":        "different methods",
+		"SELECT time_weight('next', ts, v) FROM ticks":                                                           "unknown method",
+		"INSERT INTO ticks VALUES ('infinity', 0, 1); SELECT time_weight('locf', ts, v) FROM ticks GROUP BY sym": "infinite time",
+	} {
+		require.Contains(t, run(t, c, sql).message, message)
+	}
 	mustRun(t, "SELECT fasti.hold_work('all', '1 hour'); INSERT INTO quotes VALUES ('2025-03-07 12:00:30Z', 2, 1000)", c)
 	requireSameRows(t, c, plain, summaries)
+}
+
+// A condition on a local bucket keeps the rows that it keeps without bounds on the time, also where clocks change.
+// Santiago changes at midnight, Lord Howe by half an hour, and Apia has skipped December 30.
+func TestLocalBucketsSelectAllTheirRows(t *testing.T) {
+	gotest.Slow(t)
+	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
+	mustRun(t, `CREATE TABLE clock (ts timestamptz NOT NULL) WITH (slice = '30 days');
+		INSERT INTO clock SELECT generate_series(timestamptz '2011-08-01Z', '2012-05-01Z', '170 minutes');
+		CREATE TABLE changes AS SELECT unnest('{2011-08-21 04:00Z, 2011-10-01 15:30Z, 2011-12-30 10:00Z, 2012-03-01 00:00Z, 2012-03-31 15:00Z, 2012-04-29 03:00Z}'::timestamptz[]) AS at`, c)
+	for _, zone := range []string{"America/Santiago", "Australia/Lord_Howe", "Pacific/Apia"} {
+		for _, bucket := range []string{
+			"time_bucket('1 day', @, '#')", "time_bucket('5 hours', @, '#', origin => '2000-01-01 00:20Z')", `time_bucket('1 month', @, '#', "offset" => '-50 hours')`,
+			"date_trunc('week', @, '#')", "date_bin('2 days', @, '2000-01-01 03:00Z')", "(@ AT TIME ZONE '#')::date",
+		} {
+			of := func(time string) string { return strings.NewReplacer("@", time, "#", zone).Replace(bucket) }
+			for _, session := range []string{"Pacific/Apia", "America/Santiago"} {
+				mustRun(t, "SET timezone = '"+session+"'", c)
+				for _, start := range run(t, c, "SELECT DISTINCT "+of("at + h * interval '1 hour'")+" FROM changes, unnest('{-1, 1}'::int[]) h").rows {
+					// A FILTER gives the scan no bounds.
+					sql := fmt.Sprintf("SELECT (SELECT count(*) FROM clock WHERE %[1]s = '%[2]s') - count(*) FILTER (WHERE %[1]s = '%[2]s') FROM clock", of("ts"), start[0])
+					got := run(t, c, sql)
+					require.Equal(t, [][]string{{"0"}}, got.rows, "%s in %s: %s", sql, session, got.message)
+				}
+			}
+		}
+		// A cast of many rows converts most of them by the offset of an earlier one. AT TIME ZONE looks at each.
+		mustRun(t, "SET timezone = '"+zone+"'", c)
+		for _, order := range []string{"ASC", "DESC"} {
+			got := run(t, c, "SELECT count(*) FILTER (WHERE wall::timestamptz <> wall AT TIME ZONE '"+zone+"') FROM (SELECT ts AT TIME ZONE 'UTC' AS wall FROM clock ORDER BY 1 "+order+" OFFSET 0) w")
+			require.Equal(t, [][]string{{"0"}}, got.rows, "%s: %s", zone, got.message)
+		}
+	}
 }
 
 func requireSameRows(t *testing.T, c, plain *pgconn.PgConn, sql string) {

@@ -34,3 +34,6 @@ CREATE VIEW first_basket AS SELECT first_n(items[1]) FROM baskets;
 CREATE ROLE janitors; CREATE ROLE janitor;
 GRANT janitors TO janitor WITH SET FALSE;
 GRANT pg_maintain TO janitor WITH INHERIT FALSE;
+CREATE TABLE summarized (c candlestick, s stateagg, h heartbeatagg, d hyperloglog, l timevector_tstz_f64, u uddsketch);
+INSERT INTO summarized SELECT candlestick_agg(t, v, v), state_agg(t, v), heartbeat_agg(t, '2025-01-01Z', '1 day', '1 minute'), hyperloglog(64, v), lttb(t, v, 3), percentile_agg(v)
+	FROM (VALUES (timestamptz '2025-01-01 01:00Z', 1), ('2025-01-01 02:00Z', 2)) points (t, v);

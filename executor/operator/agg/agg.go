@@ -563,6 +563,9 @@ func (c *call) addFiltered(q *op.Context, gids []uint32, runs hash.Runs, b *vect
 func (c *call) add(gids []uint32, runs hash.Runs, args []*vector.Vector, rows vector.Rows, cache *arguments) error {
 	sel, given := rows.Selection(), args
 	var nulls []uint64 // of rows in sel that do not count
+	if w, ok := c.state.(*weights); ok {
+		args = w.withoutMethod(args)
+	}
 	if len(args) > 0 {
 		must := c.must
 		if c.addsRuns(gids, runs) && c.zeros && c.seen == nil && c.pending == nil && integers(args[0]) {

@@ -50,8 +50,8 @@
 // and fed to ordinary states, one group at a time (type outside).
 //
 // The aggregates over a series in time can be split nevertheless. A Partial then returns its groups after each
-// batch, and the Final sorts those states and not the rows (type runs). If they overlap in time, it fails, and a
-// physical.Attempt runs the plan that sorts.
+// batch, and the Final sorts those states and not the rows (types runs and weights). If they overlap in time, it
+// fails, and a physical.Attempt runs the plan that sorts.
 //
 // Percentiles of numbers and times keep only their values, and select from them (type selection). They and
 // some DISTINCT calls can be split: their partial state is one Bytes column with the values (type collected).

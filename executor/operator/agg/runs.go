@@ -28,7 +28,11 @@ type runs struct {
 	gids        []uint32
 }
 
-func newRuns(g physical.Agg, ts []types.Type) (_ *runs, strict bool, err error) {
+// newRuns returns the state of a call by runs, which is a runs or a weights.
+func newRuns(g physical.Agg, ts []types.Type) (_ state, strict bool, err error) {
+	if g.T.ID == types.TimeWeightSummary {
+		return new(weights), true, nil
+	}
 	inner, strict, err := newState(g.Func, ts, g.T)
 	return &runs{inner: inner, time: at(g.Args, g.Order[0].Expr)}, strict, err
 }
@@ -107,7 +111,7 @@ func (s *runs) bytes() int64 { return s.inner.bytes() + 2*size(s.first, 8) }
 type sortedRuns struct{ *sorted }
 
 // mergesRuns takes the rows that a sortedRuns has sorted.
-type mergesRuns struct{ *runs }
+type mergesRuns struct{ state }
 
 func (s mergesRuns) update(gids []uint32, in []*vector.Vector, sel []uint16) error {
 	return s.merge(gids, in, sel)
@@ -143,7 +147,7 @@ func (s sortedRuns) merge(gids []uint32, in []*vector.Vector, sel []uint16) erro
 // workers may have the rows that follow. It gives up if the runs are so short that sorting the rows is cheaper.
 func (a *Aggregate) endsRuns(rows int) (bool, error) {
 	const trialRuns, leastRun = 16 << 10, 4
-	if !slices.ContainsFunc(a.calls, func(c *call) bool { _, is := c.state.(*runs); return is }) {
+	if !slices.ContainsFunc(a.calls, func(c *call) bool { return c.step == physical.Partial }) {
 		return false, nil
 	}
 	if a.runCount, a.runRows = a.runCount+a.groups, a.runRows+rows; a.runCount > trialRuns && a.runRows < leastRun*a.runCount {

@@ -2,7 +2,6 @@ package agg
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"unsafe"
 
@@ -48,30 +47,27 @@ func newSummaries(name string, result types.ID) state {
 		}}
 	case strings.HasPrefix(name, "fasti_"):
 		return &summaries[summary.Buffer, *summary.Buffer]{add: pointAdder(result, (*summary.Buffer).Add)}
+	case result == types.TimeWeightSummary:
+		return &summaries[summary.Run, *summary.Run]{add: pointAdder(result, (*summary.Run).Add)}
 	}
-	return &pointRuns{summaries: summaries[summary.Run, *summary.Run]{add: pointAdder(result, (*summary.Run).Add)}}
+	return &pointRuns{add: pointAdder(result, (*summary.Run).Add)}
 }
 
-// pointRuns holds the states of an aggregate whose points come in the order of time.
+// pointRuns holds the states of counter_agg or gauge_agg, whose points come in the order of time.
 type pointRuns struct {
 	summaries[summary.Run, *summary.Run]
 }
 
-// updateOne takes rows in ascending order of time. It checks only the first, if the last is finite and all have one method.
+// updateOne takes the times and values of a counter or gauge in ascending order of time. It checks only the first,
+// if the last is finite.
 func (s *pointRuns) updateOne(g uint32, args []*vector.Vector, sel []uint16, _ int) error {
-	run, n := &s.all[g], len(args)
-	times, values := stretch(args[n-2].I64, sel), stretch(args[n-1].F64, sel)
-	isUniform := times != nil && summary.IsFinite(times[len(times)-1])
-	if isUniform && n == 3 {
-		methods := stretch(args[0].Spans, sel)
-		isUniform = slices.Equal(methods[1:], methods[:len(methods)-1])
-	}
+	run, times := &s.all[g], stretch(args[0].I64, sel)
 	for _, r := range sel {
 		if err := s.add(run, args, int(r)); err != nil {
 			return err
 		}
-		if isUniform {
-			run.AddAll(times[1:], values[1:])
+		if times != nil && summary.IsFinite(times[len(times)-1]) {
+			run.AddAll(times[1:], stretch(args[1].F64, sel)[1:])
 			break
 		}
 	}

@@ -69,15 +69,31 @@ func dateToTimestamptz(e *kernel.Env, out *vector.Vector, args []*vector.Vector,
 // when a row that counts leaves the range.
 func localToUTC(e *kernel.Env, out *vector.Vector, src []int64, rows vector.Rows) bool {
 	z := e.SessionZone()
-	bad := false
+	bad, dst := false, out.I64[:len(src)]
+	// Neighbouring rows mostly have one offset. It holds for the wall clocks in [from, to).
+	var from, to, offset int64
 	for i, us := range src {
-		if !isInf(us) {
-			us = z.ToUTC(us)
-			bad = bad || !inRange(us)
+		switch {
+		case us >= from && us < to:
+			us -= offset
+		case !isInf(us):
+			if us = z.ToUTC(us); !inRange(us) {
+				bad = true
+			} else if !isInf(us) {
+				from, to, offset = steadyClocks(z, us)
+			}
 		}
-		out.I64[i] = us
+		dst[i] = us
 	}
 	return !bad || !kernel.AnyFails(out, rows, func(i int) bool { return !inRange(out.I64[i]) })
+}
+
+// steadyClocks returns the offset at an instant, and a range of wall clocks, perhaps empty, that all have it. The
+// range keeps away from changes of the offset, and from the ends of time by more than any offset.
+func steadyClocks(z *value.ZoneMemo, instant int64) (from, to, offset int64) {
+	const nearChange, nearEnd = 2 * value.Day, 7 * value.Day
+	from, to = z.SameOffset(instant)
+	return max(from, value.MinTimestamp+nearEnd) + nearChange, min(to, value.EndTimestamp-nearEnd) - nearChange, z.ToLocal(instant) - instant
 }
 
 func timestampToTimestamptz(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {

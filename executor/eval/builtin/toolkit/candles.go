@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/eval/kernel"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value/summary"
 )
 
@@ -22,9 +23,17 @@ func candleAccessors() map[string]accessor[summary.Candle] {
 	for i, name := range []string{"open", "high", "low", "close"} {
 		point := func(s candle) summary.Point { return [...]summary.Point{s.Open, s.High, s.Low, s.Close}[i] }
 		all[name] = func(s candle, _ call) (vector.Datum, error) { return float(point(s).Value, true) }
-		all[name+"_time"] = func(s candle, _ call) (vector.Datum, error) { return integer(point(s).Time) }
+		all[name+"_time"] = func(s candle, _ call) (vector.Datum, error) { return candleTime(point(s).Time) }
 	}
 	return all
+}
+
+// candleTime returns a time of a candlestick. One that was written by hand may have any number there.
+func candleTime(time int64) (vector.Datum, error) {
+	if !summary.IsFinite(time) && time != vector.TimeInfinity && time != vector.TimeNegInfinity {
+		return vector.NullDatum, sqlerr.New(sqlerr.DatetimeFieldOverflow, "timestamp out of range")
+	}
+	return integer(time)
 }
 
 // candlestick makes a summary of a time, four prices and a volume, which alone may be NULL.
