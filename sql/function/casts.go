@@ -91,6 +91,12 @@ gaugesummary
 timeweightsummary
 statssummary1d
 statssummary2d
+candlestick
+stateagg
+heartbeatagg
+hyperloglog
+timevector_tstz_f64
+uddsketch
 bool
 int2
 int4

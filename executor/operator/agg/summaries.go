@@ -50,26 +50,23 @@ func newSummaries(name string, result types.ID) state {
 	case result == types.TimeWeightSummary:
 		return &summaries[summary.Run, *summary.Run]{add: pointAdder(result, (*summary.Run).Add)}
 	}
-	return &pointRuns{add: pointAdder(result, (*summary.Run).Add)}
+	return &pointRuns{kind: counterKind(result), add: pointAdder(result, (*summary.Run).Add)}
 }
 
 // pointRuns holds the states of counter_agg or gauge_agg, whose points come in the order of time.
 type pointRuns struct {
 	summaries[summary.Run, *summary.Run]
+	kind summary.Kind
 }
 
-// updateOne takes the times and values of a counter or gauge in ascending order of time. It checks only the first,
-// if the last is finite.
+// updateOne is update without the accounting, because a summary.Run does not grow.
 func (s *pointRuns) updateOne(g uint32, args []*vector.Vector, sel []uint16, _ int) error {
-	run, times := &s.all[g], stretch(args[0].I64, sel)
 	for _, r := range sel {
-		if err := s.add(run, args, int(r)); err != nil {
-			return err
+		p := summary.Point{Time: args[0].I64[r], Value: args[1].F64[r]}
+		if !summary.IsFinite(p.Time) {
+			return infiniteTime(s.kind.Type())
 		}
-		if times != nil && summary.IsFinite(times[len(times)-1]) {
-			run.AddAll(times[1:], stretch(args[1].F64, sel)[1:])
-			break
-		}
+		s.all[g].Add(s.kind, p)
 	}
 	return nil
 }
@@ -90,10 +87,7 @@ func addStats(s *summary.StatsState, args []*vector.Vector, row int) error {
 
 // pointAdder returns the function that passes a row of ([method,] time, value) to add.
 func pointAdder[P any](result types.ID, add func(P, summary.Kind, summary.Point)) func(P, []*vector.Vector, int) error {
-	kind := summary.Counter
-	if result == types.GaugeSummary {
-		kind = summary.Gauge
-	}
+	kind := counterKind(result)
 	return func(s P, args []*vector.Vector, row int) error {
 		k := kind
 		if result == types.TimeWeightSummary {
@@ -110,6 +104,13 @@ func pointAdder[P any](result types.ID, add func(P, summary.Kind, summary.Point)
 		add(s, k, p)
 		return nil
 	}
+}
+
+func counterKind(result types.ID) summary.Kind {
+	if result == types.GaugeSummary {
+		return summary.Gauge
+	}
+	return summary.Counter
 }
 
 func infiniteTime(result types.ID) error {

@@ -164,28 +164,6 @@ func (r *Run) Add(k Kind, p Point) {
 	r.merge(Run{kind: k, head: p, tail: p})
 }
 
-// AddAll is Add for further points of a run that is not empty.
-func (r *Run) AddAll(times []int64, values []float64) {
-	s := &r.inner
-	for i := 0; i < len(times); i++ {
-		r.Add(r.kind, Point{times[i], values[i]})
-		if !s.isTimeWeight() {
-			continue
-		}
-		// This is the hot loop of time_weight. It does what Add does, in local variables.
-		area, last, tail, from := s.Area, s.Last, r.tail, i
-		for ; i+1 < len(times) && times[i+1] > tail.Time; i++ {
-			height := last.Value
-			if s.Kind == Linear {
-				height = (height + tail.Value) / 2
-			}
-			area += float64(height * float64(uint64(tail.Time)-uint64(last.Time)))
-			last, tail = tail, Point{times[i+1], values[i+1]}
-		}
-		s.Area, s.Last, s.N, r.tail = area, last, s.N+int64(i-from), tail
-	}
-}
-
 func (r *Run) merge(o Run) {
 	r.fault = max(r.fault, o.fault)
 	o.fault = r.fault
