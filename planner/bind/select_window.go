@@ -117,7 +117,7 @@ func (b *Binder) windowCall(name string, u *userAggregate, e *ast.FuncCall, sc *
 		return nil, err
 	}
 	c := windowCall{over: e.Over, call: logical.WindowCall{Func: sig.ID, Args: args, Filter: filter, T: t, Fold: fold}, col: b.col(name, t)}
-	var value expr.Expr = c.col.Ref()
+	value := c.col.Ref()
 	if e.IgnoreNulls {
 		value, err = b.ignoreNulls(name, &c, e.Pos)
 	}

@@ -228,7 +228,7 @@ func (w *offerer) locate(times *vector.Vector, sel []uint16) {
 	p, offers := w.partners, w.offers[:0]
 	isPlain := times.Kind == vector.Int64 && times.Form == vector.Flat
 	// The last offer is for the times in (after, upTo] of this key.
-	key, after, upTo := uint32(hash.None), int64(0), int64(0)
+	key, after, upTo := hash.None, int64(0), int64(0)
 	for _, r := range sel {
 		var time int64
 		if isPlain {

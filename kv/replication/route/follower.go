@@ -126,7 +126,7 @@ func writeFollower(w *wire.Writer, g *replica.Group) {
 }
 
 func readFollower(r *wire.Reader) replica.Follower {
-	return replica.Follower{Witness: replica.Witness{Replica: r.Uint(), Term: r.Uint()}, Committed: r.UintMax(math.MaxInt64)}
+	return replica.Follower{Replica: r.Uint(), Term: r.Uint(), Committed: r.UintMax(math.MaxInt64)}
 }
 
 func writeMark(w *wire.Writer, m replica.Mark) {
