@@ -352,6 +352,7 @@ func numericCast(to types.ID) kernel.Func {
 		return numeric.ToInt(to, -1<<63, 1<<63-1)
 	case types.Float4, types.Float8:
 		return numeric.ToFloat(to)
+	default: // numeric itself
 	}
 	return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 		x := kernel.SpansOf(args[0])
