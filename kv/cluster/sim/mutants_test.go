@@ -453,7 +453,7 @@ var protocolMutants = []mutant{
 		{"kv/replication/replica/move.go", "v.Phase != MoveActive", "v.Phase < MoveInstalled"},
 	}},
 	{"a move leaves later writes behind", moveScenarios, []edit{
-		{"kv/replication/replica/machine_rows.go", "if export != nil {", "if export != nil && false {"},
+		{"kv/replication/replica/machine_rows.go", "for _, t := range taps {", "for _, t := range taps[:0] {"},
 	}},
 	{"a move is not announced", moveScenarios, []edit{
 		{"kv/cluster/move/finish.go", "m.opts.Cluster.View().PlacementRev()", "0"},
