@@ -223,8 +223,27 @@ func connect(t testing.TB, dsn string) *pgx.Conn {
 	return c
 }
 
-// Signal sends a signal to the process.
-func (s *Server) Signal(sig syscall.Signal) error { return s.cmd.Process.Signal(sig) }
+// Signal sends a signal to the process. After SIGSTOP it waits until the process stands still, because on a busy
+// machine its threads can go on answering requests until one of them has handled the signal.
+func (s *Server) Signal(sig syscall.Signal) error {
+	err := s.cmd.Process.Signal(sig)
+	for began := time.Now(); err == nil && sig == syscall.SIGSTOP && s.isRunning() && time.Since(began) < 5*time.Second; {
+		time.Sleep(time.Millisecond)
+	}
+	return err
+}
+
+// isRunning reports whether Linux shows a thread of the process that is neither stopped nor dead.
+func (s *Server) isRunning() bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.PID()))
+	for _, thread := range threads {
+		status, _ := os.ReadFile(thread)
+		if _, state, _ := strings.Cut(string(status), "State:\t"); state != "" && strings.ContainsAny(state[:1], "RSD") {
+			return true
+		}
+	}
+	return false
+}
 
 // PID returns the process id.
 func (s *Server) PID() int { return s.cmd.Process.Pid }
