@@ -20,7 +20,7 @@
 //  1. If the binder produces it, define it in planner/logical too, where the rules must be able to
 //     copy and print it (rewrite.go and format.go there). List its expressions in set.go.
 //  2. Define it in planner/physical as plain data, and state its traits (traits.go), by which the
-//     executor treats it. Encode it in planner/physical/encode_node.go, and add it to the random
+//     executor treats it. Add it to nodeKinds in planner/physical/encode.go, and to the random
 //     plans of planner/physical/encode_test.go. If it keeps an order of its input, say so in
 //     Ordering (ordering.go). If it has expressions, list them in OwnEffect (effect.go).
 //  3. Produce it in planner/lower. Show it in planner/explain.go and planner/deparse.go, and

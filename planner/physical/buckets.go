@@ -109,18 +109,3 @@ func (g Agg) isNamed(names ...string) bool {
 	sig := function.ByID(g.Func)
 	return sig != nil && sig.Routine == 0 && slices.Contains(names, sig.Name)
 }
-
-func (c *coder) repartition(n *Repartition) {
-	c.node(&n.Input)
-	c.exprs(&n.Keys)
-	maybe(c, &n.Range, c.sortKey)
-	c.bool(&n.IsOrdered)
-}
-
-func (c *coder) partitionTop(n *PartitionTop) {
-	c.node(&n.Input)
-	c.exprs(&n.Partition)
-	c.sortKey(&n.Order)
-	c.expr(&n.Count)
-	c.bool(&n.IsDense)
-}

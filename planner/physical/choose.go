@@ -31,16 +31,3 @@ func (n *Choose) Fields() []Field { return n.Branches[0].Fields() }
 
 // Inputs returns the branches and then the probes.
 func (n *Choose) Inputs() []Node { return slices.Concat(n.Branches, n.Probes) }
-
-func (c *coder) choose(n *Choose) {
-	list(c, &n.Branches, c.node)
-	list(c, &n.Probes, c.node)
-	small(c, &n.Most)
-	small(c, &n.Otherwise)
-	maybe(c, &n.Feed, c.feed)
-	c.sortKeys(&n.Order)
-	c.bool(&n.GivesWay)
-	if c.reading && (len(n.Probes) == 0 && (len(n.Order) == 0 || n.Feed != nil || len(n.Branches) != 2) || len(n.Probes) > len(n.Branches) || n.Otherwise < 0 || n.Otherwise >= len(n.Branches)) {
-		c.fail("a choice lacks a probe or a branch")
-	}
-}

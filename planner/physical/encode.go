@@ -5,37 +5,42 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 // A plan travels between nodes of one version of the cluster's protocol:
 //
 //	version u8 | node
 //
+// The format follows from the Go types, so a new field needs no code here, but it changes the bytes.
 // A node is its kind as one byte, then its fields in the order of the struct; an
-// expression likewise. Numbers are varints (signed ones zigzag), strings and
-// lists have their length before them; lists that may be nil have length+1, and
-// 0 for nil. A table is written where it is first named and after that called by
+// expression likewise. Numbers are varints (signed ones zigzag), and a string has its
+// length before it. A list has its length+1, or 0 for nil. A pointer is a boolean that says
+// whether its target follows. A table is written where it is first named and after that called by
 // its number, from 1 in the order of first use, and so is the definition of a
 // user's type; behind a table come the types of its columns that have one. The
 // transport has the checksum.
+//
+// Two tags of fields change that. `plan:"optional"` marks an expression that may be nil, and
+// `plan:"-"` a field that is left out.
 const encodeVersion = 8
 
 // ErrCorrupt is wrapped by the errors of Decode.
 var ErrCorrupt = errors.New("physical: malformed plan")
 
-// maxDepth bounds the nesting that Decode follows.
-const maxDepth = 10000
+// maxDepth bounds the nesting that Decode follows. Each node, expression, list and definition counts.
+const maxDepth = 20000
 
 // Encode returns the bytes of a plan.
 func Encode(n Node) []byte {
-	c := &coder{buf: []byte{encodeVersion}, numbers: map[*schema.Table]int{}, defNumbers: map[*types.Def]int{}}
-	c.node(&n)
+	c := &coder{buf: []byte{encodeVersion}}
+	c.code(&n)
 	return c.buf
 }
 
@@ -48,8 +53,8 @@ func Decode(src []byte) (Node, error) {
 	}
 	c := &coder{buf: src[1:], reading: true}
 	var n Node
-	c.node(&n)
-	if c.err == nil && len(c.buf) > 0 {
+	c.code(&n)
+	if len(c.buf) > 0 {
 		c.fail("%d bytes behind the end", len(c.buf))
 	}
 	if c.err != nil {
@@ -59,26 +64,16 @@ func Decode(src []byte) (Node, error) {
 }
 
 // coder writes or reads: each method does for one kind of field what reading
-// says, so that the two directions cannot differ.
+// says, so that the two directions cannot differ. Writing must not store even the value
+// that a field has already, because other sessions may be running the plan.
 type coder struct {
 	buf     []byte // written so far, or left to read
 	reading bool
 	err     error
 	depth   int
-	tables  []*schema.Table
-	numbers map[*schema.Table]int
-
-	defs       []*types.Def
-	defNumbers map[*types.Def]int
-
-	// visit, unless it is nil, makes the coder pass on each expression and skip the descriptors.
-	visit func(expr.Expr)
-}
-
-// EachExpr calls f with every expression of a plan, and with each of their parts.
-func EachExpr(n Node, f func(expr.Expr)) {
-	c := &coder{defNumbers: map[*types.Def]int{}, visit: f}
-	c.node(&n)
+	// tables and defs are those that have been coded, in the order of their numbers.
+	tables []*schema.Table
+	defs   []*types.Def
 }
 
 func (c *coder) fail(format string, args ...any) {
@@ -88,304 +83,369 @@ func (c *coder) fail(format string, args ...any) {
 	c.buf = nil
 }
 
-// store sets a field that has been read. Writing must not even store the same value again, because other
-// sessions may be running the plan.
-func store[T any](c *coder, field *T, value T) {
-	if c.reading {
-		*field = value
-	}
-}
-
-func (c *coder) uint(v *uint64) {
+// uint writes x and returns it, or else returns the number that it reads. So do bool and string.
+func (c *coder) uint(x uint64) uint64 {
 	if !c.reading {
-		c.buf = binary.AppendUvarint(c.buf, *v)
-		return
+		c.buf = binary.AppendUvarint(c.buf, x)
+		return x
 	}
 	x, n := binary.Uvarint(c.buf)
 	if n <= 0 {
 		c.fail("bad number")
-		x, n = 0, 0
+		return 0
 	}
-	*v, c.buf = x, c.buf[n:]
+	c.buf = c.buf[n:]
+	return x
 }
 
-func (c *coder) int64(v *int64) {
-	u := uint64(*v<<1) ^ uint64(*v>>63)
-	c.uint(&u)
-	store(c, v, int64(u>>1)^-int64(u&1))
-}
-
-// small codes a signed number that fits T.
-func small[T ~int | ~int32](c *coder, v *T) {
-	x := int64(*v)
-	c.int64(&x)
-	store(c, v, T(x))
-	if int64(*v) != x {
+// upTo is uint for a number that must not exceed last.
+func (c *coder) upTo(x, last uint64) uint64 {
+	if x = c.uint(x); x > last && c.reading {
 		c.fail("number %d out of range", x)
+		return 0
 	}
+	return x
 }
 
-// enum codes a number below end.
-func enum[T ~uint8](c *coder, v *T, end T) {
-	x := uint64(*v)
-	c.uint(&x)
-	if store(c, v, T(x)); x >= uint64(end) {
-		c.fail("number %d out of range", x)
-		store(c, v, 0)
-	}
+func (c *coder) int(x int64) int64 {
+	u := c.uint(uint64(x<<1) ^ uint64(x>>63))
+	return int64(u>>1) ^ -int64(u&1)
 }
 
-func (c *coder) bool(v *bool) {
-	var x uint8
-	if *v {
+func (c *coder) bool(b bool) bool {
+	var x uint64
+	if b {
 		x = 1
 	}
-	enum(c, &x, 2)
-	store(c, v, x == 1)
+	return c.upTo(x, 1) == 1
 }
 
-func (c *coder) string(v *string) {
-	n := uint64(len(*v))
-	c.uint(&n)
-	if !c.reading {
-		c.buf = append(c.buf, *v...)
-		return
-	}
-	if n > uint64(len(c.buf)) {
-		c.fail("string of %d bytes in %d", n, len(c.buf))
-		return
-	}
-	*v, c.buf = string(c.buf[:n]), c.buf[n:]
-}
-
-// list codes a list that may be nil. Every element takes at least one byte, so
-// that a length cannot ask for more memory than the input has.
-func list[T any](c *coder, v *[]T, each func(*T)) {
-	var n uint64
-	if *v != nil {
-		n = uint64(len(*v)) + 1
-	}
-	c.uint(&n)
-	if c.reading {
-		if n == 0 {
-			*v = nil
-			return
-		}
-		if n--; n > uint64(len(c.buf)) {
-			c.fail("list of %d in %d bytes", n, len(c.buf))
-			return
-		}
-		*v = make([]T, n)
-	}
-	for i := range *v {
-		if each(&(*v)[i]); c.err != nil {
-			return
-		}
-	}
-}
-
-func (c *coder) typ(v *types.Type) {
-	id := uint64(v.ID)
-	c.uint(&id)
-	if store(c, &v.ID, types.ID(id)); uint64(v.ID) != id || !v.ID.Valid() {
-		c.fail("type %d", id)
-		store(c, &v.ID, types.Invalid)
-	}
-	small(c, &v.Mod)
-	if v.ID.HasDef() {
-		c.def(&v.Def)
-	}
-}
-
-// def codes a definition once and then its number; 0 is none.
-func (c *coder) def(v **types.Def) {
-	var n uint64
-	known := true
-	if !c.reading && *v != nil {
-		var have int
-		if have, known = c.defNumbers[*v]; !known {
-			have = len(c.defNumbers) + 1
-			c.defNumbers[*v] = have
-		}
-		n = uint64(have)
-	}
-	c.uint(&n)
+func (c *coder) string(s string) string {
+	n := c.uint(uint64(len(s)))
 	switch {
-	case c.err != nil || n == 0:
-		return
-	case c.reading && n <= uint64(len(c.defs)):
-		*v = c.defs[n-1]
-		return
-	case c.reading && n != uint64(len(c.defs))+1:
-		c.fail("definition %d of %d", n, len(c.defs))
-		return
-	case c.reading:
-		*v = &types.Def{}
-		c.defs = append(c.defs, *v)
-	case known:
+	case !c.reading:
+		c.buf = append(c.buf, s...)
+	case n > uint64(len(c.buf)):
+		c.fail("string of %d bytes in %d", n, len(c.buf))
+	default:
+		s, c.buf = string(c.buf[:n]), c.buf[n:]
+	}
+	return s
+}
+
+// code codes the targets of some pointers.
+func (c *coder) code(pointers ...any) {
+	for _, p := range pointers {
+		c.value(reflect.ValueOf(p).Elem(), false)
+	}
+}
+
+// value codes any part of a plan. If the coder reads, v must be settable and zero.
+func (c *coder) value(v reflect.Value, isOptional bool) {
+	switch v.Kind() {
+	case reflect.Bool:
+		if b := c.bool(v.Bool()); c.reading {
+			v.SetBool(b)
+		}
+	case reflect.String:
+		if s := c.string(v.String()); c.reading {
+			v.SetString(s)
+		}
+	case reflect.Int, reflect.Int32, reflect.Int64:
+		if x := c.int(v.Int()); v.OverflowInt(x) {
+			c.fail("number %d out of range", x)
+		} else if c.reading {
+			v.SetInt(x)
+		}
+	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
+		if x := c.upTo(v.Uint(), lastOf(v.Type())); c.reading {
+			v.SetUint(x)
+		}
+	case reflect.Struct:
+		c.fields(v)
+	default:
+		c.nested(v, isOptional)
+	}
+}
+
+// nested codes the values through which a plan can nest without an end.
+func (c *coder) nested(v reflect.Value, isOptional bool) {
+	if c.depth == maxDepth {
+		c.fail("nesting too deep")
+	}
+	if c.err != nil {
 		return
 	}
-	if !c.enter() {
-		return
-	}
-	d := *v
-	oid, array := uint64(d.OID), uint64(d.ArrayOID)
-	c.uint(&oid)
-	c.uint(&array)
-	c.string(&d.Namespace)
-	c.string(&d.Name)
-	list(c, &d.Labels, func(l *types.Label) {
-		small(c, &l.Number)
-		c.string(&l.Name)
-	})
-	list(c, &d.Fields, func(f *types.Field) {
-		c.string(&f.Name)
-		c.typ(&f.Type)
-	})
-	store(c, &d.OID, uint32(oid))
-	store(c, &d.ArrayOID, uint32(array))
-	if uint64(d.OID) != oid || uint64(d.ArrayOID) != array {
-		c.fail("definition with OID %d, %d", oid, array)
+	c.depth++
+	switch v.Kind() {
+	case reflect.Slice:
+		c.list(v)
+	case reflect.Pointer:
+		c.pointer(v)
+	case reflect.Interface:
+		c.variant(v, isOptional)
+	default:
+		panic("physical: cannot encode a " + v.Type().String())
 	}
 	c.depth--
 }
 
-func (c *coder) fields(v *[]Field) {
-	list(c, v, func(f *Field) {
-		c.string(&f.Name)
-		c.typ(&f.Type)
-	})
-}
-
-func (c *coder) ints(v *[]int) { list(c, v, func(i *int) { small(c, i) }) }
-
-func (c *coder) tableID(v *schema.TableID) {
-	u := uint64(*v)
-	c.uint(&u)
-	if store(c, v, schema.TableID(u)); uint64(*v) != u {
-		c.fail("table id %d out of range", u)
-	}
-}
-
-func (c *coder) id(v *function.ID) {
-	s := string(*v)
-	c.string(&s)
-	store(c, v, function.ID(s))
-}
-
-// table codes a descriptor once and then its number.
-func (c *coder) table(v **schema.Table) {
-	if c.visit != nil {
-		return
-	}
-	if !c.reading {
-		n, ok := c.numbers[*v]
-		if !ok {
-			n = len(c.numbers) + 1
-			c.numbers[*v] = n
-		}
-		u := uint64(n)
-		c.uint(&u)
-		if !ok {
-			s := string(schema.AppendTable(nil, *v))
-			c.string(&s)
-			c.columnDefs(*v)
-		}
-		return
-	}
+// list codes a list that may be nil. Every element takes at least one byte, so
+// that a length cannot ask for more memory than the input has.
+func (c *coder) list(v reflect.Value) {
 	var n uint64
-	c.uint(&n)
-	switch {
-	case c.err != nil:
-	case n >= 1 && n <= uint64(len(c.tables)):
-		*v = c.tables[n-1]
-	case n == uint64(len(c.tables))+1:
-		var s string
-		if c.string(&s); c.err != nil {
-			return
-		}
-		t, err := schema.DecodeTable([]byte(s))
-		if err != nil {
-			c.fail("%v", err)
-			return
-		}
-		c.columnDefs(t)
-		c.tables = append(c.tables, t)
-		*v = t
-	default:
-		c.fail("table %d of %d", n, len(c.tables))
+	if !v.IsNil() {
+		n = uint64(v.Len()) + 1
+	}
+	if n = c.upTo(n, uint64(len(c.buf))); c.reading && n > 0 {
+		v.Set(reflect.MakeSlice(v.Type(), int(n-1), int(n-1)))
+	}
+	for i := 0; i < v.Len() && c.err == nil; i++ {
+		c.value(v.Index(i), false)
 	}
 }
 
-// columnDefs codes what a descriptor leaves out: the definitions of the columns'
-// types.
-func (c *coder) columnDefs(t *schema.Table) {
-	for i := range t.Columns {
-		if ty := &t.Columns[i].Type; ty.ID.HasDef() {
-			c.def(&ty.Def)
+func (c *coder) pointer(v reflect.Value) {
+	switch p := v.Interface().(type) {
+	case *schema.Table:
+		set(c, v, numbered(c, &c.tables, p, false, c.table))
+	case *types.Def:
+		set(c, v, numbered(c, &c.defs, p, true, func(d *types.Def) {
+			c.code(&d.OID, &d.ArrayOID, &d.Namespace, &d.Name, &d.Labels, &d.Fields)
+		}))
+	case *schema.Change:
+		if c.reading {
+			p = new(schema.Change)
 		}
-	}
-}
-
-// change codes a change of the catalog by its record.
-func (c *coder) change(v **schema.Change) {
-	if !c.reading {
-		s := string(schema.AppendChange(nil, *v))
-		c.string(&s)
-		for _, t := range (*v).Tables {
+		record(c, p, schema.AppendChange, schema.DecodeChange)
+		for _, t := range p.Tables {
 			c.columnDefs(t)
 		}
-		return
+		set(c, v, p)
+	default:
+		if !c.bool(!v.IsNil()) {
+			return
+		}
+		if c.reading {
+			v.Set(reflect.New(v.Type().Elem()))
+		}
+		c.value(v.Elem(), false)
 	}
-	var s string
-	if c.string(&s); c.err != nil {
-		return
-	}
-	x, err := schema.DecodeChange([]byte(s))
-	if err != nil {
-		c.fail("%v", err)
-		return
-	}
-	for _, t := range x.Tables {
-		c.columnDefs(t)
-	}
-	*v = x
 }
 
-func (c *coder) tableList(v *[]*schema.Table) { list(c, v, func(t **schema.Table) { c.table(t) }) }
+// set stores a value that has been read.
+func set[T any](c *coder, v reflect.Value, x T) {
+	if c.reading {
+		v.Set(reflect.ValueOf(x))
+	}
+}
 
-func (c *coder) datum(v *vector.Datum) {
-	// The fields that are not zero, by bits; most datums have one.
-	var mask uint8
-	for i, set := range []bool{v.Null, v.I != 0, math.Float64bits(v.F) != 0, v.W != [2]uint64{}, v.S != ""} {
-		if set {
+// variant codes a node or an expression: its position in the list of such kinds, and then its fields.
+func (c *coder) variant(v reflect.Value, isOptional bool) {
+	kinds := exprKinds[:]
+	if v.Type() == reflect.TypeFor[Node]() {
+		kinds = nodeKinds[:]
+	}
+	var kind int
+	if !v.IsNil() {
+		t := v.Elem().Type()
+		if kind = slices.IndexFunc(kinds, func(empty any) bool { return reflect.TypeOf(empty) == t }); kind < 0 {
+			panic("physical: no kind for " + t.String())
+		}
+	}
+	switch t := reflect.TypeOf(kinds[c.upTo(uint64(kind), uint64(len(kinds)-1))]); {
+	case t == nil:
+		if !isOptional {
+			c.fail("missing %s", v.Type())
+		}
+	case !c.reading:
+		c.fields(reflect.Indirect(v.Elem()))
+	case t.Kind() == reflect.Pointer: // a node
+		v.Set(reflect.New(t.Elem()))
+		c.fields(v.Elem().Elem())
+	default: // an expression, which cannot be changed once it is in the interface
+		e := reflect.New(t).Elem()
+		c.fields(e)
+		v.Set(e)
+	}
+}
+
+// fields codes a struct.
+func (c *coder) fields(v reflect.Value) {
+	switch v.Type() {
+	case reflect.TypeFor[types.Type]():
+		t, _ := reflect.TypeAssert[types.Type](v)
+		set(c, v, c.typ(t))
+	case reflect.TypeFor[vector.Datum]():
+		d, _ := reflect.TypeAssert[vector.Datum](v)
+		set(c, v, c.datum(d))
+	case reflect.TypeFor[Scan]():
+		n, _ := reflect.TypeAssert[Scan](v)
+		set(c, v, c.scan(n))
+	case reflect.TypeFor[Choose]():
+		// Choose.Fields needs a branch, and callers ask for those before they can check anything else.
+		if c.eachField(v); v.FieldByName("Branches").Len() == 0 {
+			c.fail("a choice lacks a branch")
+		}
+	default:
+		c.eachField(v)
+	}
+}
+
+func (c *coder) eachField(v reflect.Value) {
+	for i := range v.NumField() {
+		if tag := v.Type().Field(i).Tag; tag != `plan:"-"` {
+			c.value(v.Field(i), tag == `plan:"optional"`)
+		}
+	}
+}
+
+// scan codes a FirstCount as a negative element at the end of FirstOf, so that other scans keep the bytes that the
+// previous release reads.
+func (c *coder) scan(n Scan) Scan {
+	if n.FirstCount > 0 {
+		n.FirstOf = append(slices.Clip(n.FirstOf), -n.FirstCount)
+	}
+	c.eachField(reflect.ValueOf(&n).Elem())
+	if last := len(n.FirstOf) - 1; last > 0 && n.FirstOf[last] < 0 {
+		n.FirstOf, n.FirstCount = n.FirstOf[:last], -n.FirstOf[last]
+	}
+	return n
+}
+
+// typ leaves out the domain, which no operator needs.
+func (c *coder) typ(t types.Type) types.Type {
+	if c.code(&t.ID, &t.Mod); c.reading && !t.ID.Valid() {
+		c.fail("type %d", t.ID)
+	}
+	if t.ID.HasDef() {
+		c.code(&t.Def)
+	}
+	return t
+}
+
+// datum codes a mask of the fields that are not zero, and then those. Most datums have one.
+func (c *coder) datum(d vector.Datum) vector.Datum {
+	var mask uint64
+	for i, isSet := range []bool{d.Null, d.I != 0, math.Float64bits(d.F) != 0, d.W != [2]uint64{}, d.S != ""} {
+		if isSet {
 			mask |= 1 << i
 		}
 	}
-	enum(c, &mask, 32)
-	store(c, &v.Null, mask&1 != 0)
+	mask = c.upTo(mask, 31)
+	d.Null = mask&1 != 0
 	if mask&2 != 0 {
-		c.int64(&v.I)
+		d.I = c.int(d.I)
 	}
 	if mask&4 != 0 {
-		b := math.Float64bits(v.F)
-		c.uint(&b)
-		store(c, &v.F, math.Float64frombits(b))
+		d.F = math.Float64frombits(c.uint(math.Float64bits(d.F)))
 	}
 	if mask&8 != 0 {
-		c.uint(&v.W[0])
-		c.uint(&v.W[1])
+		d.W = [2]uint64{c.uint(d.W[0]), c.uint(d.W[1])}
 	}
 	if mask&16 != 0 {
-		c.string(&v.S)
+		d.S = c.string(d.S)
+	}
+	return d
+}
+
+// numbered codes the number of p, which is 0 for nil. It calls define where a number first occurs.
+func numbered[T any](c *coder, known *[]*T, p *T, isOptional bool, define func(*T)) *T {
+	next := uint64(len(*known)) + 1
+	n := uint64(slices.Index(*known, p) + 1)
+	if n == 0 && p != nil {
+		n = next
+	}
+	switch n = c.upTo(n, next); n {
+	case 0:
+		if !isOptional {
+			c.fail("missing %T", p)
+		}
+		return nil
+	case next:
+		if c.reading {
+			p = new(T)
+		}
+		*known = append(*known, p)
+		define(p)
+	}
+	return (*known)[n-1]
+}
+
+// record codes a descriptor in the form in which it is stored.
+func record[T any](c *coder, p *T, encode func([]byte, *T) []byte, decode func([]byte) (*T, error)) {
+	if !c.reading {
+		c.string(string(encode(nil, p)))
+	} else if decoded, err := decode([]byte(c.string(""))); err != nil {
+		c.fail("%v", err)
+	} else {
+		*p = *decoded
 	}
 }
 
-// enter counts a level of nesting; it is false when the input nests too deep.
-func (c *coder) enter() bool {
-	if c.depth++; c.depth > maxDepth {
-		c.fail("nesting too deep")
-		return false
+func (c *coder) table(t *schema.Table) {
+	record(c, t, schema.AppendTable, schema.DecodeTable)
+	c.columnDefs(t)
+}
+
+// columnDefs codes what a descriptor leaves out: the definitions of the columns' types.
+func (c *coder) columnDefs(t *schema.Table) {
+	for i := range t.Columns {
+		if ty := &t.Columns[i].Type; ty.ID.HasDef() {
+			c.code(&ty.Def)
+		}
 	}
-	return true
+}
+
+// The kinds of nodes and expressions. Their positions are encoded, so append only. nil keeps a position free.
+var (
+	nodeKinds = [...]any{
+		nil, &Scan{}, &VirtualScan{}, &Input{}, &Values{}, &Filter{}, &Project{}, &Aggregate{}, &Join{}, &Sort{},
+		&Limit{}, &Append{}, &Gather{}, &Insert{}, &Update{}, &Delete{}, &CreateTable{}, &Change{}, nil, &Truncate{},
+		&ProjectSet{}, &SingleRow{}, &DistinctOn{}, &Window{}, &Conflict{}, &Upsert{}, &CreateIndex{}, &GapFill{}, &Apply{}, &Recursive{},
+		&WorkTable{}, &With{}, &CTEScan{}, &CreateTableAs{}, &Lock{}, &Fetch{}, &Chunked{}, &Chunk{}, &Choose{}, &Precompute{},
+		&Repartition{}, &PartitionTop{}, &Pieces{}, &PieceResults{}, &ArchiveScan{}, &AsofSearch{}, &Attempt{},
+	}
+	exprKinds = [...]any{
+		nil,
+		expr.Column{},
+		expr.Const{},
+		expr.Param{},
+		expr.Call{},
+		expr.And{},
+		expr.Or{},
+		expr.Not{},
+		expr.IsNull{},
+		expr.IsTruth{},
+		expr.Distinct{},
+		expr.In{},
+		expr.Case{},
+		expr.Coalesce{},
+		expr.Extreme{},
+	}
+)
+
+// lastValues has the greatest value of each enumeration.
+var lastValues = map[reflect.Type]uint64{
+	reflect.TypeFor[AggMode]():         uint64(Final),
+	reflect.TypeFor[JoinKind]():        uint64(AntiNull),
+	reflect.TypeFor[RightRows]():       uint64(Unmatched),
+	reflect.TypeFor[Merge]():           uint64(MergeDescending),
+	reflect.TypeFor[Asof]():            uint64(After),
+	reflect.TypeFor[KeyOp]():           uint64(keyOpEnd - 1),
+	reflect.TypeFor[OrderBy]():         uint64(IndexOrder),
+	reflect.TypeFor[LockStrength]():    uint64(ForUpdate),
+	reflect.TypeFor[LockWait]():        uint64(NoWait),
+	reflect.TypeFor[FrameMode]():       uint64(GroupsFrame),
+	reflect.TypeFor[BoundKind]():       uint64(UnboundedFollowing),
+	reflect.TypeFor[FrameExclude]():    uint64(ExcludeTies),
+	reflect.TypeFor[schema.Strategy](): uint64(schema.ByHash),
+}
+
+// lastOf returns the greatest valid value of an unsigned type.
+func lastOf(t reflect.Type) uint64 {
+	if last, ok := lastValues[t]; ok {
+		return last
+	}
+	return 1<<t.Bits() - 1
 }

@@ -140,31 +140,28 @@ func (g *gen) path() Path {
 }
 
 func (g *gen) node(depth int) Node {
-	kinds := []byte{kindScan, kindVirtualScan, kindInput, kindValues, kindCreateTable, kindChange, kindTruncate}
+	kinds := []any{&Scan{}, &VirtualScan{}, &Input{}, &Values{}, &CreateTable{}, &Change{}, &Truncate{}}
 	if depth > 0 {
-		kinds = nil
-		for k := kindScan; k < kindEnd; k++ {
-			kinds = append(kinds, k)
-		}
+		kinds = nodeKinds[:]
 	}
 	in := func() Node { return g.node(depth - 1) }
-	switch rapid.SampledFrom(kinds).Draw(g.t, "kind") {
-	case kindScan:
+	switch rapid.SampledFrom(kinds).Draw(g.t, "kind").(type) {
+	case *Scan:
 		return &Scan{
 			Table: g.table(), Alias: g.string(), Columns: g.ints(), FirstOf: []int{g.int(0, 9), 2}, FirstCount: g.int(0, 5), OnePerRun: g.bool(), Unread: g.ints(), Decimals: g.ints(),
 			Runs: g.ints(), Filter: g.exprs(2), Coarse: g.exprs(1), BucketLimit: &BucketLimit{g.expr(1), g.int(0, 9)}, Path: g.path(), Out: g.fields(),
 		}
-	case kindVirtualScan:
+	case *VirtualScan:
 		return &VirtualScan{Namespace: g.string(), Name: g.string(), Alias: g.string(), Columns: g.ints(), Out: g.fields()}
-	case kindArchiveScan:
+	case *ArchiveScan:
 		return &ArchiveScan{Table: g.table(), Folder: g.string(), Alias: g.string(), Columns: g.ints(), Bounds: g.path().Bounds, Out: g.fields()}
-	case kindInput:
+	case *Input:
 		return &Input{Out: g.fields()}
-	case kindValues:
+	case *Values:
 		return &Values{Rows: drawList(g, func() []expr.Expr { return g.exprs(1) }), Out: g.fields()}
-	case kindCreateTable:
+	case *CreateTable:
 		return &CreateTable{Table: g.table(), IfNotExists: g.bool()}
-	case kindChange:
+	case *Change:
 		return &Change{
 			Change: &schema.Change{At: int64(g.int(0, 9)), Tables: []*schema.Table{g.table()}, Drop: []schema.ObjectID{5}},
 			Checks: drawList(g, func() RowCheck {
@@ -175,71 +172,71 @@ func (g *gen) node(depth int) Node {
 				return Rewrite{Input: &Input{Out: g.fields()}, Derived: g.exprs(1), Checks: []NewRowCheck{{g.expr(1), RowError{Message: g.string()}}}}
 			}),
 		}
-	case kindCreateTableAs:
+	case *CreateTableAs:
 		return &CreateTableAs{Input: in(), Table: g.table(), IfNotExists: g.bool(), NoData: g.bool()}
-	case kindTruncate:
+	case *Truncate:
 		return &Truncate{Tables: drawList(g, g.table)}
-	case kindFilter:
+	case *Filter:
 		return &Filter{Input: in(), Conds: g.exprs(2)}
-	case kindProject:
+	case *Project:
 		return &Project{Input: in(), Exprs: g.exprs(2), Out: g.fields()}
-	case kindAggregate:
+	case *Aggregate:
 		return &Aggregate{Input: in(), Keys: g.exprs(1), Mode: AggMode(g.int(0, 2)), Out: g.fields(), Aggs: drawList(g, func() Agg {
 			return Agg{Func: g.id(), Args: g.exprs(1), Distinct: g.bool(), Filter: g.optional(1), T: g.typ(), Direct: g.exprs(1), Order: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
 		})}
-	case kindJoin:
+	case *Join:
 		return &Join{Kind: JoinKind(g.int(0, 6)), Left: in(), Right: in(), LeftKeys: g.exprs(1), RightKeys: g.exprs(1), Residual: g.exprs(1), Merge: Merge(g.int(0, 2)), Asof: Asof(g.int(0, 4)), LeftTime: g.optional(1), RightTime: g.optional(1), Feed: &Feed{drawList(g, func() FedValue { return FedValue{g.int(1, 9), g.expr(1)} }), g.int(0, 9)}, Out: g.fields()}
-	case kindSort:
+	case *Sort:
 		return &Sort{Input: in(), Limit: int64(g.int(-1, 100)), Count: g.optional(1), Offset: g.optional(1), Keys: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
-	case kindLimit:
+	case *Limit:
 		return &Limit{Input: in(), Count: g.optional(1), Offset: g.optional(1)}
-	case kindAppend:
+	case *Append:
 		return &Append{All: drawList(g, in), Out: g.fields(), Order: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
-	case kindChunked:
+	case *Chunked:
 		return &Chunked{Input: in(), Body: in(), Rows: g.int(0, 9), Groups: g.exprs(1)}
-	case kindPrecompute:
+	case *Precompute:
 		return &Precompute{Input: in(), Otherwise: in(), First: g.int(1, 9), Values: []expr.Expr{g.expr(1)}}
-	case kindChoose:
+	case *Choose:
 		return &Choose{Branches: []Node{in(), in()}, Probes: []Node{in()}, Most: g.int(0, 9), Otherwise: g.int(0, 1), Order: []SortKey{{Expr: g.expr(1), Desc: g.bool()}}}
-	case kindChunk:
+	case *Chunk:
 		return &Chunk{Out: g.fields()}
-	case kindGather:
+	case *Gather:
 		return &Gather{Input: in()}
-	case kindInsert:
+	case *Insert:
 		return &Insert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate, g.bool()} }), Returning: g.exprs(1), Out: g.fields()}
-	case kindConflict:
+	case *Conflict:
 		return &Conflict{Input: in(), Table: g.table(), Arbiters: drawList(g, g.tableID), Update: g.bool(), Lock: ForUpdate, Old: g.ints(), Out: g.fields()}
-	case kindCreateIndex:
+	case *CreateIndex:
 		return &CreateIndex{Table: g.table()}
-	case kindUpsert:
+	case *Upsert:
 		return &Upsert{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate, g.bool()} }), Returning: g.exprs(1), Out: g.fields()}
-	case kindUpdate:
+	case *Update:
 		return &Update{Input: in(), Table: g.table(), Checks: drawList(g, func() Check { return Check{"k", g.bool(), g.bool(), g.expr(1), 7, schema.OnUpdate, g.bool()} }), Returning: g.exprs(1), Out: g.fields()}
-	case kindDelete:
+	case *Delete:
 		return &Delete{Input: in(), Table: g.table(), Returning: g.exprs(1), Out: g.fields()}
-	case kindRecursive:
+	case *Recursive:
 		return &Recursive{ID: g.int(0, 9), Seed: in(), Step: in(), All: g.bool(), Out: g.fields()}
-	case kindWorkTable:
+	case *WorkTable:
 		return &WorkTable{ID: g.int(0, 9), Out: g.fields()}
-	case kindWith:
+	case *With:
 		return &With{ID: g.int(0, 9), Name: "w", Query: in(), Input: in()}
-	case kindCTEScan:
+	case *CTEScan:
 		return &CTEScan{ID: g.int(0, 9), Name: "w", Alias: "x", Out: g.fields()}
-	case kindApply:
+	case *Apply:
 		return &Apply{Kind: JoinKind(g.int(0, 6)), Left: in(), Right: in(), Params: g.ints(), First: g.int(1, 9), Residual: g.exprs(1), Memo: g.bool(), PerRange: g.bool(), RightOnly: g.bool(), IsLimited: g.bool(), Out: g.fields()}
-	case kindProjectSet:
+	case *ProjectSet:
 		return &ProjectSet{Input: in(), Outer: g.bool(), Ordinality: g.bool(), Out: g.fields(), Calls: drawList(g, func() SetCall {
 			return SetCall{Func: g.id(), Args: g.exprs(1), Out: drawList(g, g.typ)}
 		})}
-	case kindFetch:
+	case *Fetch:
 		return &Fetch{Input: in(), Table: g.table(), Alias: g.string(), Locator: g.int(0, 9), Columns: g.ints(), Out: g.fields()}
-	case kindLock:
+	case *Lock:
 		return &Lock{Input: in(), Count: g.optional(1), Offset: g.optional(1), Rows: drawList(g, func() RowLock {
 			return RowLock{g.table(), g.int(0, 9), LockStrength(g.int(0, 3)), LockWait(g.int(0, 2))}
 		})}
-	case kindSingleRow:
+	case *SingleRow:
 		return &SingleRow{Input: in()}
-	case kindGapFill:
+	case *GapFill:
 		return &GapFill{
 			Input: in(), Time: g.int(0, 9), Keys: g.exprs(1), Bucket: g.expr(1), Step: g.expr(1), Start: g.expr(1), Finish: g.expr(1), Out: g.fields(),
 			Present: g.optional(1),
@@ -247,20 +244,20 @@ func (g *gen) node(depth int) Node {
 				return Fill{g.bool(), g.expr(1), g.optional(1), g.optional(1), g.optional(1), g.optional(1), g.bool(), g.typ()}
 			}),
 		}
-	case kindRepartition:
+	case *Repartition:
 		return &Repartition{Input: in(), Keys: g.exprs(1), Range: &SortKey{g.expr(1), g.bool(), g.bool()}, IsOrdered: g.bool()}
-	case kindPieces:
+	case *Pieces:
 		return &Pieces{Input: in(), Behind: 12, Ahead: 1, Edges: 2600, IsForced: g.bool()}
-	case kindAsofSearch:
+	case *AsofSearch:
 		join := Join{Left: in(), Right: in(), Asof: Before, LeftTime: g.expr(1), RightTime: g.expr(1), Out: g.fields()}
 		return &AsofSearch{Join: join, First: 3, Within: g.expr(1), IsLimited: g.bool()}
-	case kindAttempt:
+	case *Attempt:
 		return &Attempt{Input: in(), Otherwise: in()}
-	case kindPieceResults:
+	case *PieceResults:
 		return &PieceResults{Input: in()}
-	case kindPartitionTop:
+	case *PartitionTop:
 		return &PartitionTop{Input: in(), Partition: g.exprs(1), Order: SortKey{g.expr(1), g.bool(), g.bool()}, Count: g.expr(1), IsDense: g.bool()}
-	case kindWindow:
+	case *Window:
 		bound := func() FrameBound { return FrameBound{BoundKind(g.int(0, 4)), g.optional(1)} }
 		return &Window{
 			Input: in(), Partition: g.exprs(1), Out: g.fields(),
@@ -305,7 +302,7 @@ func TestEncodeRoundTrip(t *testing.T) {
 	})
 }
 
-// A field that encode.go forgot would come back zero whatever it was: for every
+// A field that encode.go cannot code would come back zero whatever it was: for every
 // kind of node and expression set each exported field to something and compare.
 func TestEncodeKnowsEveryField(t *testing.T) {
 	one := expr.Expr(expr.Column{Index: 1, T: types.Of(types.Int4)})
@@ -422,21 +419,18 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			require.False(t, f.IsZero() && zero)
 		}
 	}
-	for k := kindScan; k < kindEnd; k++ {
-		if k == kindReserved {
+	for _, kind := range nodeKinds {
+		if kind == nil {
 			continue
 		}
-		n := newNode(k)
+		n, _ := reflect.TypeAssert[Node](reflect.New(reflect.TypeOf(kind).Elem()))
 		fill(reflect.ValueOf(n).Elem(), true)
-		if update, ok := n.(*Update); ok { // KeepsReferences is only for such tables
-			update.Table.ForeignKeys = []schema.ForeignKey{{ID: 1, Name: "f", Table: 1, Columns: []schema.ColumnID{1}, Referenced: []schema.ColumnID{1}}}
-		}
 		back, err := Decode(Encode(n))
 		require.NoError(t, err, "%T", n)
 		require.Equal(t, n, back)
 	}
-	for k := exprColumn; k < exprEnd; k++ {
-		v := reflect.New(reflect.TypeOf(emptyExprs[k])).Elem()
+	for _, kind := range exprKinds[1:] {
+		v := reflect.New(reflect.TypeOf(kind)).Elem()
 		fill(v, true)
 		n := &Filter{Input: &Input{}, Conds: []expr.Expr{v.Interface().(expr.Expr)}}
 		back, err := Decode(Encode(n))

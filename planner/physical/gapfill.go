@@ -23,7 +23,7 @@ type (
 		Start, Finish expr.Expr
 		// Present is a column, or nil. If it is NULL in the input's only row, that row is a
 		// placeholder for an empty input: it supplies Prev and Next of the fills and is not output.
-		Present expr.Expr
+		Present expr.Expr `plan:"optional"`
 		Fills   []Fill
 		Out     []Field // of Fills
 	}
@@ -34,7 +34,7 @@ type (
 		// Prev is a column that stands for the value before the first of a group, and
 		// Next, of interpolate, one for that behind the last, or nil; PrevTime and
 		// NextTime have the times of those of interpolate.
-		Prev, PrevTime, Next, NextTime expr.Expr
+		Prev, PrevTime, Next, NextTime expr.Expr `plan:"optional"`
 		// SkipNull, of locf: a NULL counts as missing.
 		SkipNull bool
 		T        types.Type
@@ -53,25 +53,4 @@ func (n *GapFill) Inputs() []Node { return []Node{n.Input} }
 // Outside returns the expressions about values that the rows do not have; some may be nil.
 func (f *Fill) Outside() [4]*expr.Expr {
 	return [...]*expr.Expr{&f.Prev, &f.PrevTime, &f.Next, &f.NextTime}
-}
-
-func (c *coder) gapFill(n *GapFill) {
-	c.node(&n.Input)
-	small(c, &n.Time)
-	c.exprs(&n.Keys)
-	c.expr(&n.Bucket)
-	c.expr(&n.Step)
-	c.expr(&n.Start)
-	c.expr(&n.Finish)
-	c.optional(&n.Present)
-	list(c, &n.Fills, func(f *Fill) {
-		c.bool(&f.Interpolate)
-		c.expr(&f.Value)
-		for _, e := range f.Outside() {
-			c.optional(e)
-		}
-		c.bool(&f.SkipNull)
-		c.typ(&f.T)
-	})
-	c.fields(&n.Out)
 }

@@ -1,6 +1,12 @@
 package physical
 
-import "github.com/dejaq/fasti/meta/schema"
+import (
+	"reflect"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/expr"
+)
 
 // Fields and Inputs of every node.
 
@@ -105,3 +111,35 @@ func (n *Precompute) Fields() []Field { return n.Input.Fields() }
 
 // Inputs implements Node.
 func (n *Precompute) Inputs() []Node { return []Node{n.Input} }
+
+// EachExpr calls f with every expression of a plan, and with each of their parts.
+func EachExpr(n Node, f func(expr.Expr)) {
+	eachExpr(reflect.ValueOf(n), func(e expr.Expr) bool { f(e); return true })
+}
+
+func eachExpr(v reflect.Value, visit func(expr.Expr) bool) {
+	switch v.Type() {
+	case reflect.TypeFor[*schema.Table](), reflect.TypeFor[*schema.Change](), reflect.TypeFor[types.Type](), reflect.TypeFor[[]Field]():
+		return // they have no expressions, and may be large
+	case reflect.TypeFor[expr.Expr]():
+		if e, ok := reflect.TypeAssert[expr.Expr](v); ok {
+			expr.Walk(e, visit)
+		}
+		return
+	}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		if !v.IsNil() {
+			eachExpr(v.Elem(), visit)
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			eachExpr(v.Index(i), visit)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			eachExpr(v.Field(i), visit)
+		}
+	default:
+	}
+}

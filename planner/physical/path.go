@@ -123,29 +123,3 @@ func cloneSpans(spans []Span) []Span {
 	}
 	return spans
 }
-
-func (c *coder) path(p *Path) {
-	span := func(s *Span) { list(c, (*[]KeyCond)(s), c.keyCond) }
-	c.exprs(&p.Guards)
-	list(c, &p.Bounds, c.keyCond)
-	c.ints(&p.Implied)
-	list(c, &p.Times, c.keyCond)
-	maybe(c, &p.Lead, c.keyCond)
-	small(c, &p.Series)
-	maybe(c, &p.Locators, c.keyCond)
-	list(c, &p.KeySpans, span)
-	c.bool(&p.Exact)
-	c.tableID(&p.Index)
-	list(c, &p.IndexSpans, span)
-	c.bool(&p.IsForMoments)
-	c.bool(&p.IsProbe)
-	list(c, &p.EntryConds, c.keyCond)
-	c.bool(&p.SkipLocked)
-	enum(c, &p.LockStrength, ForUpdate+1)
-	enum(c, &p.Order.By, IndexOrder+1)
-	c.bool(&p.Order.Desc)
-	c.bool(&p.Order.NullsFirst)
-	small(c, &p.Order.Skip)
-	small(c, &p.Order.Groups)
-	small(c, &p.Order.Wanted)
-}

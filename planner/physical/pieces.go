@@ -99,11 +99,3 @@ func (n *PieceResults) Inputs() []Node { return []Node{n.Input} }
 
 // Traits implements Node.
 func (n *PieceResults) Traits() Traits { return 0 }
-
-func (c *coder) pieces(n *Pieces) {
-	c.node(&n.Input)
-	small(c, &n.Behind)
-	small(c, &n.Ahead)
-	small(c, &n.Edges)
-	c.bool(&n.IsForced)
-}

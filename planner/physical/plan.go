@@ -72,7 +72,7 @@ type (
 		// an earlier stretch has given one that is equal in them.
 		FirstOf []int
 		// FirstCount, if not 0, says that it takes so many such rows, and not one.
-		FirstCount int
+		FirstCount int `plan:"-"`
 		// OnePerRun says that the table is ordered by the one column of FirstOf and then by
 		// time, and nothing else decides which row is first: of sorted rows that follow each
 		// other with one value the last is enough, or the first when Order is not Desc.
@@ -92,8 +92,9 @@ type (
 	// first column of Table.SortedBy with NULLs last. The scan may return any rows of later series too.
 	SeriesLimit struct {
 		// Count and Offset are as in Limit, but Count is not nil.
-		Count, Offset expr.Expr
-		Desc          bool
+		Count  expr.Expr
+		Offset expr.Expr `plan:"optional"`
+		Desc   bool
 		// IsDistinct says that each series counts as one row.
 		IsDistinct bool
 	}
@@ -101,8 +102,9 @@ type (
 	// with a probability of Percent, a real without columns. Rows that stay where they
 	// are give the same sample for the same Seed, a double precision, nil for none.
 	Sample struct {
-		System        bool
-		Percent, Seed expr.Expr
+		System  bool
+		Percent expr.Expr
+		Seed    expr.Expr `plan:"optional"`
 	}
 	// VirtualScan reads a system table, which the server computes.
 	VirtualScan struct {
@@ -148,7 +150,7 @@ type (
 		Func     function.ID
 		Args     []expr.Expr
 		Distinct bool
-		Filter   expr.Expr
+		Filter   expr.Expr `plan:"optional"`
 		T        types.Type
 		// Order says in which order the aggregate gets its rows, where that matters;
 		// with Partial only if CollectsValues. Of an ordered-set aggregate it orders the Args.
@@ -157,7 +159,7 @@ type (
 		// all rows of a group.
 		Direct []expr.Expr
 		// Fold is set for a user-defined aggregate.
-		Fold *Fold
+		Fold *Fold `plan:"-"`
 	}
 	// Fold computes the last state of a user-defined aggregate. It never leaves the session's node.
 	Fold struct {
@@ -176,7 +178,10 @@ type (
 	// these right rows: that whose RightTime is nearest to LeftTime and on the side
 	// that Asof says. The conditions of Residual that read right columns are tested on that row only.
 	Join struct {
-		Kind                JoinKind
+		Kind JoinKind
+		// Only makes a Right join a semi or anti join whose result comes from the side that is built.
+		// Its left columns are always NULL then.
+		Only                RightRows
 		Left, Right         Node
 		LeftKeys, RightKeys []expr.Expr // pairwise of equal types
 		Residual            []expr.Expr
@@ -184,13 +189,10 @@ type (
 		// right rows by them and search, instead of trying all rows that have a left row's key.
 		Inequalities []Inequality
 		// Feed, if not nil, tells scans below Left which of their rows can find a partner.
-		Feed *Feed
-		// Only makes a Right join a semi or anti join whose result comes from the side that is built.
-		// Its left columns are always NULL then.
-		Only                RightRows
+		Feed                *Feed
 		Merge               Merge
 		Asof                Asof
-		LeftTime, RightTime expr.Expr // of equal types; nil without Asof
+		LeftTime, RightTime expr.Expr `plan:"optional"` // of equal types; nil without Asof
 		Out                 []Field
 	}
 	// Inequality is the condition Right Op Left, over the two sides of a join. Both expressions have
@@ -261,8 +263,8 @@ type (
 	Sort struct {
 		Input         Node
 		Keys          []SortKey
-		Limit         int64 // -1: all
-		Count, Offset expr.Expr
+		Limit         int64     // -1: all
+		Count, Offset expr.Expr `plan:"optional"`
 		Presorted     int
 		Slices        bool
 	}
@@ -276,7 +278,7 @@ type (
 	// it gives the rows equal to the last one in them too.
 	Limit struct {
 		Input         Node
-		Count, Offset expr.Expr
+		Count, Offset expr.Expr `plan:"optional"`
 		Ties          []expr.Expr
 	}
 	// Append gives the rows of every input (UNION ALL).
@@ -330,7 +332,7 @@ type (
 	Lock struct {
 		Input         Node
 		Rows          []RowLock
-		Count, Offset expr.Expr
+		Count, Offset expr.Expr `plan:"optional"`
 	}
 	// Fetch reads rows that are about to be changed, by their locators in column Locator of Input.
 	// Output: the columns of Input, then Columns, which are ordinals of Table.Columns. The rows come

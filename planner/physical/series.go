@@ -1,8 +1,6 @@
 package physical
 
 import (
-	"slices"
-
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -17,7 +15,7 @@ type (
 		// return. If First is 0, each run returns all rows.
 		First int
 		// Within, if not nil, is a constant that limits the distance between partners. Residual says so too.
-		Within expr.Expr
+		Within expr.Expr `plan:"optional"`
 		// IsLimited is as in Apply.
 		IsLimited bool
 	}
@@ -47,33 +45,4 @@ func (g Agg) ByRuns() bool {
 		return false
 	}
 	return sig.SummarizesSeries() || sig.ByTime() && expr.Equal(g.Order[0].Expr, g.Args[1])
-}
-
-func (c *coder) asofSearch(n *AsofSearch) {
-	var join Node = &n.Join
-	c.node(&join)
-	if j, ok := join.(*Join); !ok {
-		c.fail("a search has no join")
-	} else if c.reading {
-		n.Join = *j
-	}
-	small(c, &n.First)
-	c.optional(&n.Within)
-	c.bool(&n.IsLimited)
-}
-
-// firstOf codes Scan.FirstOf. A FirstCount follows as a negative element, so other scans keep the bytes that the
-// previous release reads.
-func (c *coder) firstOf(n *Scan) {
-	all := n.FirstOf
-	if n.FirstCount > 0 {
-		all = append(slices.Clip(all), -n.FirstCount)
-	}
-	if c.ints(&all); !c.reading {
-		return
-	}
-	if last := len(all) - 1; last > 0 && all[last] < 0 {
-		all, n.FirstCount = all[:last], -all[last]
-	}
-	n.FirstOf = all
 }

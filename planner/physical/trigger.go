@@ -26,7 +26,7 @@ type Trigger struct {
 	// Events are those of the statement that fire it. UPDATE OF has been decided.
 	Events schema.TriggerEvent
 	// When is over the ordinals of the old row, followed by those of the new row. It may be nil.
-	When expr.Expr
+	When expr.Expr `plan:"optional"`
 }
 
 // TableTriggers are the triggers that a TRUNCATE fires for one of its tables.
@@ -37,23 +37,3 @@ type TableTriggers struct {
 
 // IsInstead reports whether the write is to a view. t may be nil.
 func (t *Triggers) IsInstead() bool { return t != nil && t.Instead }
-
-func (c *coder) triggers(v **Triggers) {
-	maybe(c, v, func(t *Triggers) {
-		list(c, &t.List, func(g *Trigger) {
-			small(c, &g.Index)
-			enum(c, &g.Events, 2*schema.OnTruncate)
-			c.optional(&g.When)
-		})
-		c.exprs(&t.Generated)
-		c.bool(&t.AfterConflict)
-		c.bool(&t.Instead)
-	})
-}
-
-func (c *coder) tableTriggers(v *[]TableTriggers) {
-	list(c, v, func(t *TableTriggers) {
-		c.table(&t.Table)
-		c.triggers(&t.Triggers)
-	})
-}

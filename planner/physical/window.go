@@ -23,10 +23,10 @@ type (
 	WindowCall struct {
 		Func   function.ID
 		Args   []expr.Expr
-		Filter expr.Expr
+		Filter expr.Expr `plan:"optional"`
 		Frame  Frame
 		T      types.Type
-		Fold   *Fold // of a user-defined aggregate
+		Fold   *Fold `plan:"-"` // of a user-defined aggregate
 	}
 	// Frame says which rows of a row's partition a call sees.
 	Frame struct {
@@ -38,7 +38,7 @@ type (
 	// expression without columns: int8, or for RANGE what in_range takes.
 	FrameBound struct {
 		Kind   BoundKind
-		Offset expr.Expr
+		Offset expr.Expr `plan:"optional"`
 	}
 )
 
@@ -85,33 +85,6 @@ func (n *Window) Fields() []Field {
 
 // Inputs returns the input.
 func (n *Window) Inputs() []Node { return []Node{n.Input} }
-
-func (c *coder) sortKeys(v *[]SortKey) { list(c, v, c.sortKey) }
-
-func (c *coder) sortKey(k *SortKey) {
-	c.expr(&k.Expr)
-	c.bool(&k.Desc)
-	c.bool(&k.NullsFirst)
-}
-
-func (c *coder) window(n *Window) {
-	c.node(&n.Input)
-	c.exprs(&n.Partition)
-	c.sortKeys(&n.Order)
-	list(c, &n.Calls, func(w *WindowCall) {
-		c.id(&w.Func)
-		c.exprs(&w.Args)
-		c.optional(&w.Filter)
-		enum(c, &w.Frame.Mode, GroupsFrame+1)
-		for _, b := range []*FrameBound{&w.Frame.Start, &w.Frame.End} {
-			enum(c, &b.Kind, UnboundedFollowing+1)
-			c.optional(&b.Offset)
-		}
-		enum(c, &w.Frame.Exclude, ExcludeTies+1)
-		c.typ(&w.T)
-	})
-	c.fields(&n.Out)
-}
 
 // ShortShift returns how many rows ahead a call of lead reads, or the negative number for lag. ok is false
 // for other functions, and unless the offset is a small constant.
