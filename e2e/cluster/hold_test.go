@@ -21,16 +21,16 @@ var heldLevel, finalLevel = fmt.Sprint(cluster.PreviousLevel, " true"), fmt.Spri
 func TestHoldLevel(t *testing.T) {
 	fastitest.Parallel(t)
 	t.Run("upgrade", func(t *testing.T) {
-		dir := filepath.Join(unpack(t, release14, "single.tar.gz"), "single")
+		dir := filepath.Join(unpack(t, release15, "single.tar.gz"), "single")
 		format := readFile(t, dir, "FASTI")
 		s := fastitest.Start(t, "--data", dir, "--hold-level")
-		requireOldAnswers(t, release14, s)
-		level14.requireWorks(t, s)
-		level14.requireUnreadChanges(t, s)
+		requireOldAnswers(t, release15, s)
+		level15.requireWorks(t, s)
+		level15.requireUnreadChanges(t, s)
 		requireLevel16Refused(t, s)
-		require.InDelta(t, 14, s.Metric(t, "fasti_cluster_level"), 0)
+		require.InDelta(t, 15, s.Metric(t, "fasti_cluster_level"), 0)
 		require.InDelta(t, 1, s.Metric(t, "fasti_cluster_level_held"), 0)
-		fastitest.AwaitValue(t, s.DSN(), levelQuery, "14 true")
+		fastitest.AwaitValue(t, s.DSN(), levelQuery, "15 true")
 		require.Contains(t, s.Log(), "holding the cluster's level")
 		s.Kill()
 		require.Equal(t, format, readFile(t, dir, "FASTI"))
@@ -43,10 +43,10 @@ func TestHoldLevel(t *testing.T) {
 		awaitLog(t, fastitest.Start(t, "--data", dir, "--hold-level"), "--hold-level comes too late")
 	})
 	t.Run("below the floor", func(t *testing.T) {
-		dir := filepath.Join(unpack(t, release13, "single.tar.gz"), "single")
+		dir := filepath.Join(unpack(t, release14, "single.tar.gz"), "single")
 		for range 2 { // the first attempt has not lifted the level
 			_, err := fastitest.TryStart(t, "--data", dir, "--hold-level")
-			require.ErrorContains(t, err, "the cluster is at level 13")
+			require.ErrorContains(t, err, "the cluster is at level 14")
 		}
 	})
 	t.Run("new store", func(t *testing.T) {

@@ -28,7 +28,7 @@ func TestUpgradeWithNodeMissing(t *testing.T) {
 	for fixture, addressFormat := range map[string]string{
 		format1: "127.83.1.%d:7433", level6: "127.83.6.%d:21099", level8: "127.83.8.%d:22999",
 		release10: level10.addressFormat, release11: level11.addressFormat, release12: level12.addressFormat,
-		release13: level13.addressFormat, release14: level14.addressFormat,
+		release13: level13.addressFormat, release14: level14.addressFormat, release15: level15.addressFormat,
 	} {
 		t.Run(filepath.Base(fixture), func(t *testing.T) {
 			fastitest.Parallel(t)

@@ -63,7 +63,7 @@ package txn
 // its first attempt. A request below the floor that finds no record gets ErrExpired, which means
 // that the outcome is unknown. Without the floor, a delayed duplicate could commit a transaction a
 // second time. For the same reason, every participant stores an outcome record when it resolves a
-// commit. Below cluster level 13, it remembers its last 16,384 commits in memory instead.
+// commit.
 //
 // Below the floor, Status answers "aborted" if the anchor has neither an outcome record nor a
 // prepare record. That is safe because the record of a commit is kept until every participant has

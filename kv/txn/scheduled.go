@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/tso"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -36,9 +35,6 @@ const (
 // may not have been handed out yet. isRelative says that the time is the present minus an interval; see tso.Ago.
 func (db *DB) TimestampAt(ctx context.Context, t time.Time, isRelative bool) (schema.Timestamp, error) {
 	moment := tso.LastOfMillisecond(t)
-	if db.opts.Cluster.View().Level() < cluster.LevelLagMarks {
-		return moment, nil
-	}
 	if isRelative {
 		moment = tso.Ago(moment)
 	}

@@ -237,7 +237,7 @@ func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Time
 	var w wire.Writer
 	w.Uint(c.Epoch)
 	w.Uint(uint64(at))
-	w.Bool(true) // asks a node of level 14 or 15 for spaced XIDs
+	w.Bool(true) // asks a node of level 15 for spaced XIDs
 	for !db.opts.Peers.Registry.View().Dead(c) {
 		attempt, cancel := context.WithTimeout(ctx, route.RetryFor)
 		response, err := db.Network().Call(attempt, c.Node, methodRunning, w.B)

@@ -20,7 +20,7 @@ import (
 // they have stored: a lower cluster stops its nodes, and the first to start again calls Cluster.Lift.
 const (
 	// MinLevel is the lowest level at which this program runs.
-	MinLevel = 14
+	MinLevel = 15
 	// MaxLevel is the highest.
 	MaxLevel = 17
 	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
@@ -28,9 +28,6 @@ const (
 
 	// LevelLockPurposes lets a request for row locks carry a purpose and a deadlock timeout. An earlier release would refuse it.
 	LevelLockPurposes = 16
-
-	// LevelLagMarks lets a node ask the oracle for the timestamp of a time. An earlier release lacks the call.
-	LevelLagMarks = 15
 
 	// LevelKeptRollups lets a dropped continuous aggregate keep its definition and its state. An earlier
 	// release would bring it back as a broken table.

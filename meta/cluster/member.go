@@ -8,11 +8,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// SetNodeState sets the state of a node unconditionally, as the manager.
-func (c *Cluster) SetNodeState(ctx context.Context, id schema.NodeID, state NodeState) error {
-	return c.UpdateNode(ctx, id, func(n *Node) { n.State = state })
-}
-
 // UpdateNode changes the descriptor of a node, as the manager. It calls change with the stored
 // descriptor, and again if that was modified concurrently. So change should check what its decision
 // rests on: an operator may have undone a decommission, for example. Nothing is written if change

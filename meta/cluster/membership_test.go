@@ -137,7 +137,7 @@ func TestRequestNodeState(t *testing.T) {
 	_, err := f.boot(1, thisRelease, Node{Data: true, Meta: true})
 	require.NoError(t, err)
 	require.Equal(t, NodeDraining, f.view().Node(1).State, "a restart does not end a drain")
-	require.NoError(t, f.first.SetNodeState(t.Context(), 2, NodeDead))
+	require.NoError(t, f.first.UpdateNode(t.Context(), 2, func(n *Node) { n.State = NodeDead }))
 	requireRefusal(t, request(2, NodeActive), "has left the cluster for good")
 }
 

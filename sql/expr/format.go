@@ -19,17 +19,6 @@ func Format(e Expr, name func(i int) string) string {
 	return f.String()
 }
 
-// FormatAnd returns conditions joined as one, as EXPLAIN writes a filter.
-func FormatAnd(conds []Expr, name func(i int) string) string {
-	switch len(conds) {
-	case 0:
-		return ""
-	case 1:
-		return Format(conds[0], name)
-	}
-	return Format(And{Args: conds}, name)
-}
-
 type formatter struct {
 	strings.Builder
 	name     func(i int) string

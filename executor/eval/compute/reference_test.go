@@ -471,6 +471,6 @@ func TestFilterMatchesReference(t *testing.T) {
 		for _, r := range sel {
 			got = append(got, rank[r])
 		}
-		require.Equal(t, want, got, "seed %d: %s", seed, expr.FormatAnd(conds, nil))
+		require.Equal(t, want, got, "seed %d: %s", seed, expr.Format(expr.And{Args: conds}, nil))
 	}
 }

@@ -2,16 +2,11 @@ package lock
 
 import (
 	"slices"
-	"time"
 
 	"github.com/dejaq/fasti/executor/base/shortcut"
-	"github.com/dejaq/fasti/kv/column/keys"
-	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -50,20 +45,6 @@ func ByKey(plan physical.Node) (k Keyed, ok bool) {
 	}
 	physical.EachExpr(plan, func(e expr.Expr) { ok = ok && expr.EffectOf(e) < expr.Raises })
 	return k, ok
-}
-
-// Key returns the key that the scan will read with these parameters. It returns nil if there is no such
-// key, or if it takes more than constants and parameters to compute it.
-func (k *Keyed) Key(params []vector.Datum, zone *time.Location) []vector.Datum {
-	eval := physical.Evaluator{
-		Compute: func(e expr.Expr) (vector.Datum, bool) { return logical.PlainValue(e, params) },
-		Zone:    func() *time.Location { return zone },
-	}
-	ranges := span.Ranges(k.Scan.KeySpans, keys.FormatOf(k.Scan.Table, nil), &eval, 0)
-	if len(ranges) != 1 || eval.IsInexact || len(ranges[0].Equal) != len(k.Scan.Table.Key) {
-		return nil
-	}
-	return ranges[0].Equal
 }
 
 func belowProjects(n physical.Node) physical.Node {

@@ -26,20 +26,3 @@ func TestLatePrepareOfUncheckedWrites(t *testing.T) {
 	require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, unchecked))
 	require.False(t, n.g(1).committer.isPrepared(txn))
 }
-
-// With the entry of an earlier release, a participant stores no record, and remembers the commit in memory.
-func TestLatePrepareWithoutRecord(t *testing.T) {
-	n := openNode(t, store.MemFS(), nodeOptions{groups: 2})
-	defer n.close()
-	n.openShards(0, 1)
-	g, txn, unchecked := n.g(1), n.ids.Next(), blind("a", "1")
-	require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, unchecked))
-	outcome := Outcome{Committed: true, TS: n.oracle.now()}
-	_, err := g.Local().submit(ctx, cmdResolve, 32, func(b []byte) []byte { return appendOutcome(b, txn, outcome) })
-	require.NoError(t, err)
-	require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, unchecked))
-	require.False(t, g.committer.isPrepared(txn))
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	require.Empty(t, g.m.two)
-}

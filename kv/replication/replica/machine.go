@@ -67,8 +67,6 @@ type machine struct {
 
 	mu sync.Mutex
 	replicated
-	// resolved is not stored, and must outlast the reload after a snapshot. It is guarded by mu.
-	resolved resolvedSet
 	// toldHorizons are those of the last cmdCollect: what commits at or below them is applied.
 	toldHorizons Horizons
 	// advanced, unless nil, is closed when applied grows. It is guarded by mu.

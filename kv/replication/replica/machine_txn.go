@@ -250,8 +250,6 @@ func (m *machine) resolve(body []byte, storesRecord bool, res *result) (func(), 
 		m.dropPrep(txn)
 		if d != nil {
 			m.two[txn], m.newest = d, max(m.newest, d.decided)
-		} else if o.Committed && !isRecorded {
-			m.resolved.add(txn)
 		}
 	}, nil
 }

@@ -29,7 +29,7 @@ func (cm *Committer) Prepare(ctx context.Context, r PrepareRequest) error {
 	}
 	// A late duplicate must not prepare a transaction again that has been decided or applied.
 	_, err, known := cm.fate(r.Txn, r.AttemptTS, true)
-	if known || cm.isPrepared(r.Txn) || cm.wasResolved(r.Txn) {
+	if known || cm.isPrepared(r.Txn) {
 		cm.leave(leave)
 		return err
 	}

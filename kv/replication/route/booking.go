@@ -70,7 +70,7 @@ func (o *Oracle) serveUpdateBooking(ctx context.Context, g *replica.Group, in *w
 	return err
 }
 
-// Before is tso.Oracle.Before at the leader of the system group. It needs cluster.LevelLagMarks.
+// Before is tso.Oracle.Before at the leader of the system group.
 func (o *Oracle) Before(ctx context.Context, moment schema.Timestamp) (ts schema.Timestamp, err error) {
 	err = o.group.Call(ctx, Reading(methodBefore), func(w *wire.Writer) { w.Uint(uint64(moment)) }, func(r *wire.Reader) { ts = ReadTimestamp(r) })
 	return ts, err

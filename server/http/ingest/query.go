@@ -38,9 +38,6 @@ type (
 // QueryTimeout is readapi.Timeout.
 const QueryTimeout = readapi.Timeout
 
-// Refuse is readapi.Refuse.
-func Refuse(status int, err error) error { return readapi.Refuse(status, err) }
-
 // compressed compresses the answers of at least 1 KiB for the clients that accept gzip.
 func compressed(serve http.HandlerFunc) http.Handler {
 	wrap, err := gzhttp.NewWrapper(gzhttp.CompressionLevel(gzip.BestSpeed), gzhttp.EnableZstd(false))

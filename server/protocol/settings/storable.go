@@ -9,7 +9,7 @@ import (
 )
 
 // storableList has levels, each followed by the parameters that it has made settable. The first list is that of
-// level 12, because no cluster can roll back further.
+// cluster.MinLevel, because no cluster can roll back further.
 //
 //go:embed storable.txt
 var storableList string

@@ -32,7 +32,7 @@ const (
 
 	// StepPlan reads a Definition, and checks that it can be restored. It changes nothing.
 	StepPlan Step = "plan"
-	// StepDescribe returns a Planned. Releases that lack this step also ignore Definition.Database.
+	// StepDescribe returns a Planned.
 	StepDescribe Step = "describe"
 	// StepDefine adds the next part of the plan to the transaction, and returns a Defined.
 	StepDefine Step = "define"

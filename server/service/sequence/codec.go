@@ -1,7 +1,6 @@
 package sequence
 
 import (
-	"encoding/binary"
 	"math"
 
 	"github.com/dejaq/fasti/kv/column/wire"
@@ -90,14 +89,12 @@ func (a answer) write(w *wire.Writer) {
 	w.Int(a.values.step)
 	w.Int(a.values.count)
 	writeCounter(w, a.position)
-	w.Uint(uint64(a.values.version)) // releases below cluster level 12 neither write nor read it
+	w.Uint(uint64(a.values.version))
 }
 
 func readAnswer(in *wire.Reader, r request) answer {
 	a := answer{run{in.Int(), in.Int(), in.Int(), 0}, readCounter(in)}
-	if version, n := binary.Uvarint(in.Rest()); n > 0 {
-		a.values.version = uint32(version)
-	}
+	a.values.version = uint32(in.UintMax(math.MaxUint32))
 	if r.op == opNext && (a.values.count < 1 || a.values.count > r.count) {
 		in.Fail("wrong number of values")
 	}

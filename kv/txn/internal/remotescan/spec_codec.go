@@ -12,6 +12,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
+// unusedBytes is the length of each pair of fields that is always zero, but that the previous release still reads.
+const unusedBytes = 2
+
 // writeSpec appends a Spec for a site. Decimals, Sums and Runs are left out, because rows travel in
 // plain form. The Spec must be the end of its message.
 func writeSpec(w *wire.Writer, s *read.Spec) {
@@ -21,13 +24,11 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Int(s.Hi)
 	w.Bool(s.Nulls)
 	writeDatums(w, s.Key)
-	w.Bool(false) // the list of key values that earlier releases send
-	writeDatums(w, nil)
+	w.Raw(make([]byte, unusedBytes))
 	if w.Bool(len(s.Leads) == 1); len(s.Leads) == 1 {
 		w.Datum(s.Leads[0])
 	}
-	writeBound(w, nil) // their bounds of the key
-	writeBound(w, nil)
+	w.Raw(make([]byte, unusedBytes))
 	w.Uint(uint64(s.Index))
 	writeRanges(w, s.Ranges)
 	w.Uint(uint64(s.Order.By))
@@ -42,8 +43,7 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	}
 	if hasKeyRanges {
 		writeRanges(w, s.KeyRanges)
-		w.Len(0) // level 11 expects other indexes to try, and a limit for their entries
-		w.Len(0)
+		w.Raw(make([]byte, unusedBytes))
 	}
 }
 
@@ -68,36 +68,25 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 		return s
 	}
 	s.Columns, s.Lo, s.Hi, s.Nulls, s.Key = readColumns(r, s.Table), r.Int(), r.Int(), r.Bool(), readDatums(r)
-	if has, values := r.Bool(), readDatums(r); has {
-		for _, v := range values {
-			s.KeyRanges = append(s.KeyRanges, read.IndexRange{Equal: append(slices.Clip(s.Key), v)})
-		}
-	}
+	r.Raw(unusedBytes)
 	if r.Bool() {
 		s.Leads = []vector.Datum{r.Datum()}
 	}
-	if lo, hi := readBound(r), readBound(r); (lo != nil || hi != nil) && s.KeyRanges == nil {
-		s.KeyRanges = []read.IndexRange{{Equal: s.Key, Lo: lo, Hi: hi}}
-	}
+	r.Raw(unusedBytes)
 	s.Index, s.Ranges = route.ReadTableID(r), readRanges(r)
 	count := func() int { return int(r.UintMax(math.MaxInt32)) }
 	s.Order = read.Order{
 		By: read.OrderBy(r.UintMax(uint64(read.IndexOrder))), Desc: r.Bool(), NullsFirst: r.Bool(),
 		Skip: count(), Groups: count(), Wanted: count(),
 	}
-	if rest := r.Rest(); len(rest) > 0 {
-		tail := wire.NewReader(rest)
-		s.Leads = readDatums(tail)
-		if rest = tail.Rest(); len(rest) > 0 && tail.Err() == nil {
-			tail = wire.NewReader(rest)
-			s.KeyRanges = readRanges(tail)
-			// Level 11 may name other indexes to try, and a limit for their entries. Both are only hints.
-			wire.ReadList(tail, func() []read.IndexRange { route.ReadTableID(tail); return readRanges(tail) })
-			tail.Uint()
+	if r.HasMore() {
+		if s.Leads = readDatums(r); !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
+			r.Fail("invalid lead values")
 		}
-		if tail.Done() != nil || !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
-			r.Fail("invalid lead values or ranges")
-		}
+	}
+	if r.HasMore() {
+		s.KeyRanges = readRanges(r)
+		r.Raw(unusedBytes)
 	}
 	used, ordered := len(s.Key), len(s.Table.Key)
 	for _, span := range s.KeyRanges {

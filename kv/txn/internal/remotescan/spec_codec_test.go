@@ -73,17 +73,12 @@ func indexSpec(values int) read.Spec {
 	return read.Spec{Table: t, Index: 7, Ranges: []read.IndexRange{wanted}}
 }
 
-// A node of level 11 appends further indexes, which are ignored. The ranges of the first must fit it.
+// The ranges of an index must fit it.
 func TestSpecCodecIndexes(t *testing.T) {
 	var w, tooLong wire.Writer
 	s := indexSpec(1)
 	writeSpec(&w, &s)
-	plain := slices.Clone(w.B)
-	writeDatums(&w, nil)
-	writeRanges(&w, nil)
-	wire.WriteList(&w, []uint64{8, 9}, func(index uint64) { w.Uint(index); writeRanges(&w, s.Ranges) })
-	w.Len(512)
-	require.Equal(t, plain, reencodeSpec(t, w.B))
+	require.Equal(t, w.B, reencodeSpec(t, w.B))
 	writeSpec(&tooLong, new(indexSpec(2)))
 	require.Nil(t, reencodeSpec(t, tooLong.B))
 }

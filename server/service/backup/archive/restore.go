@@ -83,12 +83,12 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 	if err := planRestore(ctx, s, d, m, def); err != nil {
 		return done, err
 	}
-	planned, err := describePlan(ctx, s, def.Database != "" || o.DryRun)
-	if err == nil && o.Announce != nil {
-		o.Announce(planned.Replaced)
-	}
-	if err != nil {
+	var planned protocol.Planned
+	if err := cmp.Or(s.ask(ctx, protocol.Request{Step: protocol.StepDescribe}, &planned), s.exec(ctx, continueRestore)); err != nil {
 		return done, err
+	}
+	if o.Announce != nil {
+		o.Announce(planned.Replaced)
 	}
 	if o.DryRun {
 		return done, s.exec(ctx, "ROLLBACK")
@@ -175,19 +175,6 @@ func planRestore(ctx context.Context, s server, d *downloader, m *Manifest, def 
 		return err
 	}
 	return s.exec(ctx, continueRestore)
-}
-
-// describePlan asks what the planned restore will replace. A server of an earlier release cannot tell, and has
-// planned to restore all databases. That is an error if isRequired is set.
-func describePlan(ctx context.Context, s server, isRequired bool) (planned protocol.Planned, err error) {
-	err = s.ask(ctx, protocol.Request{Step: protocol.StepDescribe}, &planned)
-	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == sqlerr.FeatureNotSupported {
-		if isRequired {
-			return planned, errors.New("the server's release supports neither --database nor --dry-run; upgrade it first")
-		}
-		planned.Replaced, err = []string{"everything that has the name of a restored object; the server's release cannot list it"}, nil
-	}
-	return planned, cmp.Or(err, s.exec(ctx, continueRestore))
 }
 
 // restorePart completes the open transaction, and reports whether another must follow, which it then begins.
