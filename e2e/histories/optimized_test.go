@@ -49,6 +49,13 @@ func TestOptimizations(t *testing.T) {
 			}
 		}
 		compare(optimizedTemplates())
+		// A user turns off one optimization, and the others must not rely on it.
+		for _, name := range slices.Sorted(maps.Keys(workloads)) {
+			for _, template := range workloads[name] {
+				d := g.draw(template)
+				require.Equal(t, plain.observe(d, "all"), usual.observe(d, name), "%s\nwith %s off, seed %d", d, name, seed)
+			}
+		}
 		// The few draws of a workload may all have missed its optimization by chance.
 		const moreDraws = 40
 		for _, name := range missedBy(t, cluster) {

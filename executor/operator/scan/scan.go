@@ -590,7 +590,8 @@ func (s *Scan) window(from, to int) (*vector.Batch, error) {
 	r := s.how
 	s.out = vector.Batch{Len: n, Cols: s.cols, Seq: s.morsel.Seq()}
 	s.leaveOut(s.source.node.Unread, n)
-	if r.cond == nil && s.source.sample == nil && s.firsts == nil && s.keep == nil {
+	// A sort has its column decoded first even if the statement has turned late decoding off, and keep is nil.
+	if r.cond == nil && s.source.sample == nil && s.firsts == nil && s.keep == nil && len(r.first) == 0 {
 		return &s.out, s.decode(r.rest, from, to)
 	}
 	if s.firsts != nil {
