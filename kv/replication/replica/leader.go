@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/batch"
 	"github.com/dejaq/fasti/kv/base/invariants"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/rowlock"
@@ -26,10 +26,10 @@ type leader struct {
 	// up is closed when ready becomes true or the term ends, lost when it ends.
 	up, lost chan struct{}
 
-	// asking is held by the caller of askWitness. It guards witness, the position among the voters
-	// of the follower to ask.
-	asking  sync.Mutex
-	witness int
+	// inquiries has the callers of askWitness. witness is the position among the voters of the follower to ask first.
+	// It belongs to the caller who makes the inquiry, of which there is one at a time.
+	inquiries batch.Queue[inquiry]
+	witness   int
 
 	locks *rowlock.Table
 	// lockGate is nil unless Locks.HoldBack is in force, whose end closes it.

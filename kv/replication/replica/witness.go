@@ -45,35 +45,55 @@ type WitnessAsker interface {
 	AskWitness(ctx context.Context, g schema.GroupID, follower uint64) (w Witness, ok bool)
 }
 
+// inquiry is one round of questions to followers, which the callers that wait at the same time share.
+type inquiry struct {
+	// brought has the witness in the context of each caller, or the zero Witness. asked has the followers' answers.
+	brought, asked []Witness
+}
+
 // askWitness reports whether followers, asked now, form a majority in this leader's term together with
-// the leader and the witness in ctx. Only one caller asks at a time. The others use Raft's ReadIndex,
-// where they share one round.
+// the leader and the witness in ctx.
 func (l *leader) askWitness(ctx context.Context) bool {
 	g := l.g
 	asker, ok := g.h.opts.Transport.(WitnessAsker)
-	voters := g.Voters()
-	if !ok || len(voters) < 2 || len(voters) > 5 || !l.asking.TryLock() {
+	if voters := len(g.Voters()); !ok || voters < 2 || voters > 5 {
 		return false
 	}
-	defer l.asking.Unlock()
-	witnesses := make([]Witness, 0, 2)
-	if w, ok := ctx.Value(witnessKey{g.id}).(Witness); ok && l.accepts(voters, w) {
-		witnesses = append(witnesses, w)
-	}
-	for i := l.witness; len(witnesses) < len(voters)/2; i++ {
+	own, _ := ctx.Value(witnessKey{g.id}).(Witness)
+	shared, err := l.inquiries.Do(ctx, func(q *inquiry) (isFull bool) {
+		q.brought = append(q.brought, own)
+		return false
+	}, func(q *inquiry) { l.inquire(ctx, asker, q) })
+	return err == nil && l.majorityWith(l.joined(shared.asked, own)...)
+}
+
+// inquire asks one follower after another, until each caller has a majority or a follower fails.
+func (l *leader) inquire(ctx context.Context, asker WitnessAsker, q *inquiry) {
+	voters := l.g.Voters()
+	lacksMajority := func(own Witness) bool { return len(l.joined(q.asked, own)) < len(voters)/2 }
+	for i, first := l.witness, l.witness; i < first+len(voters) && slices.ContainsFunc(q.brought, lacksMajority); i++ {
 		follower := voters[i%len(voters)]
-		if follower == g.log.Replica || len(witnesses) > 0 && follower == witnesses[0].Replica {
+		// A follower adds nothing for the callers that have brought its witness.
+		isNew := func(own Witness) bool { return lacksMajority(own) && (own.Replica != follower || own.Term != l.term) }
+		if follower == l.g.log.Replica || !slices.ContainsFunc(q.brought, isNew) {
 			continue
 		}
-		w, ok := asker.AskWitness(ctx, g.id, follower)
+		w, ok := asker.AskWitness(ctx, l.g.id, follower)
 		if !ok || !l.accepts(voters, w) {
 			// That follower may be down, so the next callers ask it last.
 			l.witness = i + 1
-			return false
+			return
 		}
-		witnesses = append(witnesses, w)
+		q.asked = append(q.asked, w)
 	}
-	return l.majorityWith(witnesses...)
+}
+
+// joined returns some accepted witnesses together with one more, if that one counts.
+func (l *leader) joined(accepted []Witness, w Witness) []Witness {
+	if !l.accepts(l.g.Voters(), w) || slices.Contains(accepted, w) {
+		return accepted
+	}
+	return append(slices.Clip(accepted), w)
 }
 
 // accepts reports whether a witness is another voter in this leader's term.
