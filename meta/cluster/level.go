@@ -52,6 +52,8 @@ const (
 
 	// LevelFollowerReads lets a follower ask its leader how far it must catch up for a read. An earlier release lacks that request.
 	LevelFollowerReads = 17
+	// LevelSharedNext lets one request take values of several sequences. An earlier release lacks that request.
+	LevelSharedNext = 17
 	// LevelClientLoads adds the queues for cores and the nodes of clients to the manager's surveys. An earlier release would refuse them.
 	LevelClientLoads = 17
 	// LevelConcurrentMoves lets several moves copy at once. An earlier release would end one export when the next begins.

@@ -103,7 +103,7 @@ func (n *Node) openRouting() {
 		},
 	})
 	r.manager = manager.NewClient(r.router, n.registry)
-	r.sequences = sequence.NewService(r.router)
+	r.sequences = sequence.NewService(r.router, func() bool { return n.peers != nil && n.cluster.View().Level() >= cluster.LevelSharedNext })
 	n.host.SetGuard(r.judge)
 	n.host.SetEndBookings(liveness.EndBookings(r.oracle))
 	n.host.SetOracle(r.oracle)

@@ -1,7 +1,6 @@
 package sequence
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,8 +24,9 @@ type Service struct {
 	remove []func()
 	// managing is set while this node is the manager.
 	managing atomic.Pointer[term]
-	// queues let sessions share a call of nextval. The ID of a sequence selects its queue.
-	queues [61]batch.Queue[sharedNext]
+	// queue lets sessions share a call of nextval, while mayShare says that the manager serves such calls.
+	queue    batch.Queue[sharedNext]
+	mayShare func() bool
 }
 
 // term is the allocator of one term of the system group.
@@ -35,9 +35,11 @@ type term struct {
 	number uint64
 }
 
-// NewService returns the service of a node. The caller closes it.
-func NewService(router *route.Router) *Service {
-	s := &Service{system: router.Group(schema.SystemGroup)}
+// NewService returns the service of a node. mayShare reports whether the cluster has reached cluster.LevelSharedNext.
+// The caller closes the service.
+func NewService(router *route.Router, mayShare func() bool) *Service {
+	s := &Service{system: router.Group(schema.SystemGroup), mayShare: mayShare}
+	s.remove = append(s.remove, router.Handle(opSharedNext.method(), s.serveShared))
 	for _, op := range []operation{opNext, opSet, opPosition} {
 		s.remove = append(s.remove, router.Handle(op.method(), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 			r := readRequest(in, op)
@@ -77,14 +79,20 @@ func (s *Service) isLocal() bool { return s.managing.Load() != nil }
 
 // execute runs a request on the manager.
 func (s *Service) execute(ctx context.Context, g *replica.Group, r request) (a answer, err error) {
-	t := s.managing.Load()
-	if t == nil || g.ID() != schema.SystemGroup {
-		return a, errClosed
-	}
-	if err := g.Confirm(ctx, t.number); err != nil {
+	t, err := s.confirmedTerm(ctx, g)
+	if err != nil {
 		return a, err
 	}
 	return t.execute(ctx, r)
+}
+
+// confirmedTerm returns the allocator once it is sure that this node still is the manager.
+func (s *Service) confirmedTerm(ctx context.Context, g *replica.Group) (*term, error) {
+	t := s.managing.Load()
+	if t == nil || g.ID() != schema.SystemGroup {
+		return nil, errClosed
+	}
+	return t, g.Confirm(ctx, t.number)
 }
 
 // execute runs a request without confirming the term.
@@ -103,12 +111,6 @@ func (t *term) execute(ctx context.Context, r request) (a answer, err error) {
 	return a, err
 }
 
-// sharedNext is one call of nextval for several sessions.
-type sharedNext struct {
-	request request
-	answer  answer
-}
-
 // callRelying is call for a statement that may confirm the manager's term later. A deposed manager's values
 // are still unique, and the statement then fails before anybody can see that they are out of order.
 func (s *Service) callRelying(ctx context.Context, r request, conn Connection) (answer, error) {
@@ -119,37 +121,6 @@ func (s *Service) callRelying(ctx context.Context, r request, conn Connection) (
 		}
 	}
 	return s.call(ctx, r)
-}
-
-// call runs a request. In a cluster, concurrent requests for a few values of a sequence share one round trip.
-// It begins after all of them did, so no session gets a lower value than one that was returned before.
-func (s *Service) call(ctx context.Context, r request) (answer, error) {
-	if g := s.system.Local(); r.op != opNext || r.count > minBlock || g != nil && g.Sole() {
-		return s.callAlone(ctx, r)
-	}
-	before := int64(-1) // how many of the shared values are for earlier callers
-	var failure error
-	shared, err := s.queues[int(r.object.ID)%len(s.queues)].Do(ctx, func(b *sharedNext) (isFull bool) {
-		if b.request.object != nil && b.request.object != r.object {
-			return true // the batch leaves now, and this caller asks by itself afterwards
-		}
-		before = b.request.count
-		b.request = request{op: opNext, object: r.object, count: before + r.count}
-		return false
-	}, func(b *sharedNext) {
-		if b.answer, failure = s.callAlone(ctx, b.request); failure != nil {
-			b.answer = answer{}
-		}
-	})
-	if err != nil || failure != nil && before >= 0 {
-		return answer{}, cmp.Or(err, failure)
-	}
-	values := shared.answer.values
-	if before < 0 || before >= values.count { // the manager's block has ended, or another session's call has failed
-		return s.callAlone(ctx, r)
-	}
-	values.take(before)
-	return answer{values: values.take(r.count)}, nil
 }
 
 // callAlone runs a request, here or on another node.
