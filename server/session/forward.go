@@ -33,6 +33,9 @@ const (
 	// originPause is how long a statement stays here after it has needed its session. It will probably do so
 	// again, and the worker's attempt is then wasted.
 	originPause = time.Minute
+	// followerPause is how long a query goes to its leader after a follower has failed it. That is brief, because a
+	// busy follower is late now and then, and the leader is the node that least needs more work.
+	followerPause = 250 * time.Millisecond
 )
 
 // forwardGuesses says, by the fingerprints of statements, which ones a node forwards. Statements that share a
@@ -83,7 +86,7 @@ func (g *forwardGuess) backOff() {
 // avoid follows a run that has not gone well at a follower, or at a leader for 0.
 func (g *forwardGuess) avoid(follower schema.NodeID) {
 	if follower != 0 {
-		g.leaderUntil.Store(time.Now().Add(missPause).UnixNano())
+		g.leaderUntil.Store(time.Now().Add(followerPause).UnixNano())
 	}
 }
 

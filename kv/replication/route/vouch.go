@@ -78,16 +78,17 @@ func (o *Oracle) runVouched(ctx context.Context, b *stampBatch, seen int64, led 
 	}
 }
 
-// askFollower returns the witnesses of some groups from a node that follows the system group, or nil.
+// askFollower returns the witnesses of some groups from a node that follows the first of them and the system group, or nil.
 func (o *Oracle) askFollower(ctx context.Context, system *replica.Group, groups []*replica.Group) []replica.Witness {
-	voters := system.Voters()
-	if len(voters) < 2 {
+	// With more nodes than replicas, only some of the system group's voters can be witnesses of the other groups.
+	voters := slices.DeleteFunc(slices.Clone(groups[0].Voters()), func(voter uint64) bool {
+		isOnNode := func(other uint64) bool { return schema.ReplicaNode(other) == schema.ReplicaNode(voter) }
+		return voter == groups[0].Replica() || !slices.ContainsFunc(system.Voters(), isOnNode)
+	})
+	if len(voters) == 0 {
 		return nil
 	}
 	position := o.follower.Load() % uint32(len(voters))
-	if voters[position] == system.Replica() {
-		position = (position + 1) % uint32(len(voters))
-	}
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	var request wire.Writer
