@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -145,6 +146,26 @@ func testSequences(t *testing.T, c *fastitest.Cluster) {
 	require.Equal(t, "11", s[0].run("SELECT nextval('cached')"))
 	require.Equal(t, "2", s[3].run("SELECT nextval('cached')"))
 	s[3].run("COMMIT")
+
+	// Concurrent calls share a round trip. Each gets the next value of its own sequence, also beside one that has ended.
+	var callers sync.WaitGroup
+	for i := range 12 {
+		s[0].run("CREATE SEQUENCE own%d START %d", i, 1000*i+1)
+		conn := c.Nodes[2+i%2].Connect(t)
+		callers.Go(func() {
+			_, err := conn.Exec(t.Context(), "SET fasti.forward = off")
+			assert.NoError(t, err)
+			for n := 1; n <= 50; n++ {
+				var value int
+				assert.NoError(t, conn.QueryRow(t.Context(), fmt.Sprintf("SELECT nextval('own%d')", i)).Scan(&value))
+				assert.Equal(t, 1000*i+n, value)
+				if i%4 == 0 {
+					assert.ErrorContains(t, conn.QueryRow(t.Context(), "SELECT nextval('s')").Scan(&value), "2200H")
+				}
+			}
+		})
+	}
+	callers.Wait()
 }
 
 // Transaction IDs rise in the order in which they are assigned, and not in the order in which the

@@ -2,8 +2,12 @@ package replica
 
 import (
 	"context"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/replication/raftlog"
@@ -66,4 +70,30 @@ func TestAskWitness(t *testing.T) {
 	require.True(t, l.askWitness(ctx))
 	require.True(t, l.askWitness(t.Context()))
 	require.Equal(t, []uint64{4, 3, 4}, asked)
+}
+
+// Callers that arrive during an inquiry share the next one, which must give each of them a majority.
+func TestSharedInquiry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const term = 7
+		var asked []uint64
+		asker := askerFunc{ask: func(follower uint64) (Witness, bool) {
+			asked = append(asked, follower)
+			time.Sleep(time.Millisecond)
+			return Witness{follower, term}, true
+		}}
+		g := &Group{h: &Host{opts: Options{Transport: asker}}, log: &raftlog.Log{Replica: 1}}
+		g.voters.Store(&[]uint64{1, 2, 3, 4, 5})
+		g.term.Store(term)
+		g.serving.Store(term)
+		l := &leader{g: g, term: term}
+		var callers sync.WaitGroup
+		for _, brought := range []uint64{5, 2, 4, 4} {
+			callers.Go(func() { assert.True(t, l.askWitness(WithWitness(t.Context(), 0, Witness{brought, term}))) })
+			synctest.Wait()
+		}
+		callers.Wait()
+		// The first caller needs one more witness. Follower 2 then serves two of the others, but not the one that brought it.
+		require.Equal(t, []uint64{2, 2, 3}, asked)
+	})
 }

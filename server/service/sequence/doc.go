@@ -5,6 +5,7 @@
 //
 //   - Session has what PostgreSQL keeps for a session: currval, lastval and the values of CACHE.
 //   - Service is a node's access to the counters. It calls the manager, which may be the same node.
+//     Concurrent calls of nextval share one request (shared.go).
 //   - allocator runs on the manager. It knows the exact position of each sequence in memory.
 //
 // A provisional statement that runs again gets the values of its first attempt (rewind.go).
