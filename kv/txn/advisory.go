@@ -149,6 +149,7 @@ func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared boo
 	a.listed.request(l, wait == replica.WaitForLock)
 	stepAsideFor(ctx, a.group(), wait)
 	got, term, err := a.group().Lock(ctx, r, nil)
+	// The request has one key. With SkipLocked, an answer without an error may still be a refusal.
 	granted := err == nil && len(got) > 0 && got[0] == replica.Held
 	a.listed.answer(granted, r.Level)
 	if errors.Is(err, replica.ErrUnknown) && t == nil {

@@ -85,6 +85,7 @@ func (c *checkedRows) Place() (key []byte, isInShard bool) {
 	w := c.w
 	c.key = w.appendRowKey(c.key[:0], int(c.position), c.ids())
 	p := w.route.placeOf(w.enc.Columns(), int(c.position), layout.Place{}, math.MinInt64)
+	// A table that hashes no column may keep a row in any partition of its slice.
 	return c.key, p.Start == c.at.shard.Start && (len(w.route.Hashed) == 0 || p.Partition == c.at.shard.Partition)
 }
 
@@ -102,6 +103,8 @@ func (c *checkedRows) ids() []uint64 {
 
 func (c *checkedRows) EachEntry(f func(index schema.TableID, key, value []byte)) {
 	w, at := c.w, &c.at
+	// A row whose own shard does not check its key needs a forwarding entry in the uniqueness shard, unless its shard is
+	// closed.
 	if w.route.KeyCheck != layout.NoKey && !w.route.ChecksKeys(w.route.closed, at.shard) && w.route.closed.Bounds(at.shard) == nil {
 		home, _ := w.t.Snapshot.view.Shard(w.route.keyShard(w.route.KeyPlace(at.place(), at.rowKey)))
 		c.key = append(keys.AppendRowPrefix(c.key[:0], home.Group, home.ID), at.rowKey...)

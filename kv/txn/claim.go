@@ -102,6 +102,7 @@ type lockWait struct {
 
 // lockEverywhere takes the lock of a storage against the transactions of all nodes.
 func (db *DB) lockEverywhere(ctx context.Context, o *tablelock.Holder, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
+	// Other nodes need not hear of a weak lock, of one that they have granted already, or of a table that they cannot see.
 	if m <= tablelock.RowExclusive || o.Has(storage, m) || !db.isPublic(storage) {
 		return db.lockHere(ctx, o, storage, m, level, wait)
 	}
@@ -247,6 +248,7 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait, search
 			return context.Cause(ctx)
 		case time.Since(answered) > claimSilence:
 			return fmt.Errorf("%w: node %d does not answer, so the table cannot be locked", ErrNoGroup, silent)
+		// Only the time behind another transaction counts toward lock_timeout, and not the time that nodes take to answer.
 		case blocked && wait.limit != 0 && blockedFor >= wait.limit:
 			return wait.expired
 		case blockedFor >= searchAt:

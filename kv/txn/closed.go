@@ -152,6 +152,7 @@ func (w *table) probeClosed(ctx context.Context, seek *remotescan.Prober, wanted
 	}
 	for _, k := range wanted {
 		ts, value, ok, err := seek.Newest(k.locator)
+		// A version without a value is a deletion, so this insert uses the key again.
 		if err == nil && ok && len(value) == 0 {
 			err = w.reuseKey(ts)
 		}

@@ -114,12 +114,16 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 			reads = nil
 		}
 	}
+	// Referenced rows that were left unlocked are checked only by a commit that neither validates reads nor changes the
+	// catalog.
 	if t.Committer.references != nil && (reads != nil || publish != nil) {
 		_ = t.abandon(ctx)
 		return ErrConflict // such a commit would not check them
 	}
+	// One log entry can commit the transaction if it has one group, no other step to wait for, and writes that apply quickly.
 	onePhase := len(parts) == 1 && publish == nil && reads == nil && !t.db.isLarge(parts[0])
 	var local localCommit
+	// Locks in other groups, and leaders that the transaction has relied on, must still be valid at the commit timestamp.
 	if onePhase && (len(held) > 0 || t.Reliance != nil) {
 		// The only participant checks its own locks when it commits, and on the manager also the advisory ones.
 		group := parts[0].list.Group
@@ -276,6 +280,7 @@ func (cm *Committer) write(p participant, attempt schema.Timestamp) replica.Writ
 func (cm *Committer) versions() (list []replica.TableVersion) {
 	t := cm.txn
 	for id, tb := range t.tables {
+		// The catalog cannot change a table under a transaction that guards or changes it, so those need no check.
 		if tb.isWritten && !t.guarded && !t.isChanging(id) {
 			list = append(list, replica.TableVersion{Table: tb.tbl.ID, Version: tb.version})
 		}
@@ -347,6 +352,7 @@ func (cm *Committer) releaseOthers(ctx context.Context, p participant, committed
 	t := cm.txn
 	var groups []*route.Group
 	for _, l := range t.buffered.Buffers {
+		// The group that has committed has released its own share with the commit.
 		if l.NeedsRelease() && (l != p.list || !committed) {
 			groups = append(groups, l.Group)
 		}
@@ -430,6 +436,7 @@ func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []
 		return ErrConflict
 	}
 	cm.committedAt = o.TS
+	// A scheduled or large commit takes long to apply, so its own statement waits for that.
 	if j := (resolution{t.id, o, anchor, groups, others}); isScheduled || len(parts) == 1 && t.db.isLarge(parts[0]) {
 		t.db.resolver.run(j) // as in one phase, the time counts for this statement and not for the next
 	} else {
@@ -504,6 +511,7 @@ func (cm *Committer) learn(g *route.Group, attempt schema.Timestamp, again func(
 		if err == nil {
 			return o, nil
 		}
+		// Any other error is a refusal of this copy only. The abort decides whether the first copy has committed.
 		if refusal := err; !hopeless(err) && !errors.Is(err, replica.ErrUnknown) && !errors.Is(err, replica.ErrNotLeader) {
 			if o, err = abort(ctx); err == nil && o.Committed {
 				return o, nil

@@ -366,6 +366,7 @@ func (db *DB) Close() error {
 // codec returns the codec of a table's descriptor.
 func (db *DB) codec(t *schema.Table) (*mvcc.Codec, error) {
 	if v, ok := db.codecs.Load(t.Storage()); ok {
+		// Plans have their own copies of a descriptor, so equal versions share a codec too.
 		if c := v.(*mvcc.Codec); c.Table() == t || c.Table().Version == t.Version && sameShape(c.Table(), t) {
 			return c, nil
 		}

@@ -235,6 +235,8 @@ func (w *table) entryTaken(x *indexkey.Index, cols []*vector.Vector, row int, ot
 	for _, k := range x.Fields {
 		ds = append(ds, vector.At(cols[k.Column], row))
 	}
+	// ON CONFLICT has looked for this key and not found it, so another transaction has inserted it since. The statement must
+	// see that row.
 	if others && w.inserting && w.arbiters[x.ID] {
 		return w.t.RowLocks.overtaken(&ConflictError{Table: w.tbl})
 	}
@@ -387,6 +389,7 @@ func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old 
 		}
 		var null bool
 		w.entries.key, null = x.AppendKeys(w.entries.key[:0], old, i)
+		// An unchanged entry is stored already, unless the index is still being built.
 		if e.todo[i] && x.State != schema.IndexBuilding && bytes.Equal(w.entries.key, w.entryKey(k, uint16(i))) {
 			e.todo[i] = false
 			continue
@@ -411,6 +414,7 @@ func (w *table) ownEntries() (*keySet, error) {
 		unique[s.list[i].ID] = s.list[i].Unique
 	}
 	err := w.t.buffered.EachWrite(w.tbl.Storage(), func(k *mvcc.Write) {
+		// The key of an entry begins with the four bytes of its index's ID.
 		if k.Index && len(k.Key) > 4 && unique[schema.TableID(binary.BigEndian.Uint32(k.Key))] {
 			s.own.set(k.Key, !k.Kind.Tombstone())
 		}

@@ -105,6 +105,7 @@ func (db *DB) FinishDrop(ctx context.Context, storage schema.TableID, locking Lo
 
 // awaitTrim completes the trim of the merged range at an instant, if there is one.
 func (w *table) awaitTrim(ctx context.Context, us int64) error {
+	// A guarded transaction runs under the lock of its table, for which a trim would wait.
 	if r := w.route.merged.At(us); r == nil || !r.HasExpired() || w.t.guarded {
 		return nil
 	}

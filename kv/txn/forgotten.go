@@ -23,6 +23,7 @@ const methodForgotten = "site.forgotten"
 // In a cluster, a scan asks only the groups that have shards for it, and so would miss an emptied shard.
 func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) error {
 	t := s.t
+	// A regular table keeps its shards, and a single node checks all its groups with each read.
 	if !t.Snapshot.past || !tbl.Sliced() || !t.db.shared() {
 		return nil
 	}
@@ -91,6 +92,7 @@ func (sn *Snapshot) allowForDrops(ctx context.Context, sc read.Scan, s read.Spec
 	case sn.txn.isolation == ReadCommitted && !sn.past: // the statement restarts, which it can only before its first row
 	case s.Order.By == read.NoOrder:
 		return shortScan{sc, &DroppedError{txnerr.WithTable(s.Table, lost)}}, nil
+	// A scan from the newest slice backwards meets the lost slices last, so it can return all later rows first.
 	case s.Order.By == read.SliceOrder && s.Order.Desc && sn.view.Merged(s.Table.Storage()).At(before-1) == nil,
 		s.Order.By == read.SliceOrder && s.Order.Desc && len(sn.txn.db.Retention.List(s.Table, s.Lo, before)) == 0:
 		// The rows before the lost ones must not come in their place. A merged shard might return some anyway.

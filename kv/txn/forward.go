@@ -242,6 +242,7 @@ func (f *forwarding) finish(ctx context.Context, message []byte) ([]byte, error)
 	for range r.Len() {
 		id, witness := route.ReadTarget(r)
 		g := f.db.opts.Host.Group(id)
+		// The worker has relied on these replicas' terms. A replica here that still has the same term confirms that.
 		isConfirmed = isConfirmed && g != nil && g.Witness() == witness
 	}
 	if r.Bool() {

@@ -116,6 +116,7 @@ func (t *Txn) checkReplaced(ctx context.Context, tbl *schema.Table, locators *ve
 
 // reportDelete tells Txn.OnDelete about a row that Delete removes from a table with a gate.
 func (w *table) reportDelete(gate Gate, r *located, row uint16) error {
+	// Rows without a time belong to no bucket.
 	if gate == nil || w.t.OnDelete == nil || r.shard.Partition == schema.NullPartition {
 		return nil
 	}

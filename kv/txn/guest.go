@@ -157,6 +157,7 @@ func (g *Guest) Begin(i Isolation) *Txn {
 		return g.loan.t
 	}
 	id, db := g.ticket.txn, g.db
+	// The ticket's ID serves only one transaction, and only if this run of this node has issued it.
 	if g.hasBegun || id.Node() != db.opts.Node || id.Epoch() != db.opts.Epoch {
 		id = db.ids.Next()
 	}

@@ -21,6 +21,7 @@ type holdScope struct{ storages map[schema.TableID]struct{} }
 // if earlier writes, cursors or outer statements need the snapshot.
 func (sn *Snapshot) HoldOnly(storages ...schema.TableID) bool {
 	t := sn.txn
+	// Buffered writes and recorded reads are checked at the snapshot when the transaction commits.
 	if t.buffered.Bytes() > 0 || t.nesting.needsOldSnapshot() || sn.reads != nil {
 		return false
 	}

@@ -167,6 +167,7 @@ func (t indexTxn) AddRows(ctx context.Context, full *vector.Batch, locators *vec
 		if at, err = w.locate(locators.Bytes(int(r)), &at); err != nil {
 			return err
 		}
+		// A run has the consecutive rows of one shard.
 		if i > from && (at.shard != last.shard || at.list != last.list) {
 			runs = append(runs, runAt(&last, rows[from:i]))
 			from = i

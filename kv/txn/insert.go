@@ -120,6 +120,7 @@ func (w *table) insert(ctx context.Context, cols []*vector.Vector, rows []uint16
 	if w.route.KeyCheck != layout.NoKey {
 		return w.insertKeyed(ctx, cols, runs)
 	}
+	// Rows that are packed into a part must be in the table's order.
 	if w.inserting && len(w.tbl.OrderBy) > 0 && w.codec.Packs() {
 		w.sort(runs, rows, ids)
 	}
@@ -172,6 +173,7 @@ func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check 
 		if tg.shard.ID != tg.keyShard || w.route.KeyCheck == layout.InKeyShard {
 			c = mvcc.None // judged at home
 		}
+		// Many new rows without a primary key go into one compressed part, which needs no key for each row.
 		if least := w.t.db.opts.packRows; w.inserting && least > 0 && n >= least && w.codec.RowID() && w.codec.Packs() {
 			err = w.pack(tg.list, tg.shard.ID, rows[:n], ids)
 		} else {
@@ -236,8 +238,10 @@ func (w *table) put(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKin
 	for len(rows) > 0 {
 		_, need := w.enc.Fit(rows[:1], math.MaxInt)
 		switch {
+		// A restore may bring a row that an earlier change of its table has made longer than the limit.
 		case need > writebuf.MaxRow && (!w.t.restores || need > writebuf.MaxRestoredRow):
 			return &TooLargeError{What: "row", Size: need, Limit: writebuf.MaxRow}
+		// A key is a part of its row, so it is measured only if the row is long.
 		case need > writebuf.MaxKey && len(w.tbl.Key) > 0 && len(w.enc.Key(int(rows[0]))) > writebuf.MaxKey:
 			return &TooLargeError{What: "key", Size: len(w.enc.Key(int(rows[0]))), Limit: writebuf.MaxKey}
 		}
@@ -367,6 +371,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 	if w.t.statement().asksLeaders() {
 		return nil
 	}
+	// A single key has to wait only for the commits that write that key.
 	if len(runs) == 1 && len(runs[0].rows) == 1 && w.t.isolation == ReadCommitted {
 		to, key := runs[0].to, w.enc.Key(int(runs[0].rows[0]))
 		if w.route.KeyCheck == layout.InRowPlace {
@@ -444,6 +449,7 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotesca
 	}
 	own.reserve(len(u.rows))
 	for i, row := range u.rows {
+		// Naming the next keys lets the store look them up together.
 		if i%rowstore.MaxExpected == 0 && !empty && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace {
 			next := u.rows[i:min(i+rowstore.MaxExpected, len(u.rows))]
 			seek.Lookup().Expect(tg.keyList.Group.ID(), tg.keyShard, len(next), func(k int) []byte { return w.enc.Key(int(next[k])) })
@@ -483,6 +489,7 @@ func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *targ
 		return false, err
 	}
 	ts, value, ok, err := seek.Newest(w.locator)
+	// A version without a value is a deletion, so this insert uses the key again.
 	if err == nil && ok && len(value) == 0 {
 		err = w.reuseKey(ts)
 	}

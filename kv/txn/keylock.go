@@ -63,6 +63,7 @@ func (rl *RowLocks) locksByKey() bool {
 func (k *keyLocker) scan(ctx context.Context, s statement, spec *read.Spec) (read.Scan, error) {
 	t, lock := s.t, k.wanted
 	k.wanted = nil
+	// Only a lookup of whole keys in the announced table finds exactly the row that the statement is going to lock.
 	if spec.Table.Storage() != lock.Table.Storage() || spec.KeyRanges != nil || !spec.HasWholeKeys() || t.outdated {
 		return s.open(ctx, spec)
 	}

@@ -98,6 +98,7 @@ func (rl *RowLocks) rowToLock(ctx context.Context, tbl *schema.Table, key []vect
 		return nil, nil
 	}
 	stored := db.opts.Table(storage)
+	// Without a snapshot, the locator is right only if neither the table nor the placement has changed since the plan.
 	if stored == nil || stored.Version != tbl.Version || db.tables.Changed.Since(storage, t.Snapshot.changes) || db.opts.Cluster.View().PlacementRev() != sn.View.PlacementRev() {
 		return nil, nil
 	}
@@ -108,6 +109,7 @@ func (rl *RowLocks) rowToLock(ctx context.Context, tbl *schema.Table, key []vect
 // its table. That lock excludes all that KeyShare would. Programs often update a row and then insert others that refer to it.
 func (rl *RowLocks) holdsOwnRow(tbl *schema.Table, key []vector.Datum) bool {
 	w := rl.txn.tables[tbl.Storage()]
+	// A rollback to a savepoint or a restart may have released that lock, and another version may encode keys differently.
 	if w == nil || len(w.lastUpdated) == 0 || w.undone || w.tbl.Version != tbl.Version || !rl.locksByKey() || rl.txn.outdated {
 		return false
 	}

@@ -31,11 +31,14 @@ func (ln *Loans) MayLend() bool {
 	t := ln.txn
 	isStrong := func(h tablelock.Held) bool { return h.Mode() > tablelock.RowExclusive }
 	switch {
+	// The borrower takes its own snapshot, which only READ COMMITTED allows.
 	case t.usable() != nil || t.broken != nil || t.outdated || t.isolation != ReadCommitted:
 		return false
+	// These states exist only on this node, and do not travel with a loan.
 	case t.guarded || t.restores || t.provisional != nil || t.Committer.references != nil || t.nesting.needsOldSnapshot():
 		return false
 	}
+	// A loan carries neither strong table locks nor the advisory locks that outlast the transaction.
 	return t.RowLocks.level < maxLockLevels && t.buffered.MayLend() && !slices.ContainsFunc(t.locks.List(), isStrong) && !t.Advisory.HoldsBeyondTransaction()
 }
 
@@ -81,6 +84,7 @@ func (l *loan) takeBack(ctx context.Context, r *wire.Reader, isConfirmed bool) e
 	}
 	readTS, rev := route.ReadTimestamp(r), r.Int()
 	err := t.Loans.readGroups(r)
+	// The statement counts only if the borrower has kept its work, and has turned out to be the leader still.
 	if err == nil && isKept && isConfirmed {
 		if err = l.adopt(ctx, r, readTS, rev); err == nil {
 			return nil
@@ -94,6 +98,7 @@ func (l *loan) takeBack(ctx context.Context, r *wire.Reader, isConfirmed bool) e
 	for i := len(l.locked); i < len(t.RowLocks.groups); i++ {
 		t.RowLocks.groups[i] = lockedGroup{group: t.RowLocks.groups[i].group}
 	}
+	// The statement has been undone although it did not fail, so the session runs it again here.
 	if err == nil && (isKept || !isConfirmed) {
 		err = ErrNotForwarded
 	}

@@ -224,6 +224,7 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 	}
 	for i, k := range lockerOf {
 		switch {
+		// The rows to lock come first in all, and the peeked ones after them. A row without a locker needs no request.
 		case i < len(rows) && (k == nil || k.got[0] == replica.Held):
 			held = append(held, all[i])
 		case k == nil || k.got[0] == replica.Free:
@@ -311,6 +312,7 @@ func (k *locker) hasRoom(key []byte) bool {
 // add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
 // have changed, mvcc.Retract for a key that is only locked.
 func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
+	// The scan has locked this row already, as it read it.
 	if kind == mvcc.Lock && !index && k.w.t.RowLocks.byKey.covers(k, located{l, shard, key}) {
 		return nil
 	}
@@ -425,6 +427,7 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 		r.Timeout = restartPatience
 	}
 	stepAsideFor(ctx, k.list.Group, k.wait)
+	// A remote leader can return the locked rows with its answer, which saves the round trip that would fetch them.
 	if g := k.list.Group; k.only && t.RowLocks.statement.prefetch.Wants(k.w.tbl) && g.Local() == nil {
 		k.got, a.term, a.rows, a.err = t.statement().remote().LockAndFetch(ctx, g, &r, k.got)
 	} else {
@@ -457,6 +460,7 @@ func (k *locker) record(a lockAnswer) error {
 	}
 	// A change of a key that other rows refer to takes a stronger lock than its write would.
 	at.unwritten = at.unwritten || k.only || k.brief || k.w.tbl != nil && k.w.tbl.MayBeReferenced()
+	// Locks exist only in their leader's memory, so those of an earlier term are gone.
 	if a.err == nil && at.term != term && !hasNoLock {
 		a.err = replica.ErrLocksLost
 	}

@@ -26,6 +26,7 @@ type lockRun struct {
 
 // gather sets the collected keys aside until flush, if the next key may wait with them.
 func (k *locker) gather(key []byte) bool {
+	// Gathering saves round trips, so it suits only a cluster, and only plain locks that have not met a conflict yet.
 	if k.keys.Len() == 0 || k.wait != replica.WaitForLock || k.purpose == rowlock.ToWatch || k.isContended || !k.w.t.db.shared() || !k.hasRoom(key) {
 		return false
 	}

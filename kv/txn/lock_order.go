@@ -95,6 +95,7 @@ func (t *Txn) MayLockOutOfOrder() bool {
 
 // mayRetreat reports whether the statement should give back its locks instead of waiting for long.
 func (rl *RowLocks) mayRetreat() bool {
+	// With a shorter lock_timeout, the wait ends with an error before the statement would give up.
 	return rl.statement.isOutOfOrder && rl.mayGiveLocksBack() && (rl.txn.Timeout == 0 || rl.txn.Timeout > restartPatience)
 }
 

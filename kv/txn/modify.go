@@ -227,6 +227,7 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 		err = w.update(ctx, locators, b, old, rows)
 	}
 	w.growth = w.growth[:0]
+	// holdsOwnRow can then spare a foreign key's check of this row, which is known to stay locked under this key.
 	if locked && err == nil && !t.RowLocks.unlocked && !w.removedRows && w.route.KeyCheck == layout.InRowPlace && !tbl.Sliced() {
 		w.lastUpdated = append(w.lastUpdated[:0], w.enc.Key(int(rows[len(rows)-1]))...)
 	}
@@ -266,6 +267,7 @@ func (w *table) moves(row int, at *located) bool {
 		return !w.sameKey(row, at.rowKey)
 	}
 	to := w.route.placeOf(w.enc.Columns(), row, layout.Place{}, 0)
+	// A table that hashes no column may keep the row in the partition where it is.
 	if len(w.route.Hashed) == 0 && to.Partition == w.route.any && at.shard.Partition < schema.IndexPartition {
 		to.Partition = at.shard.Partition // any partition will do
 	}

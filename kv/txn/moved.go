@@ -35,6 +35,7 @@ func (s statement) checkGroup(id schema.ShardID, found schema.GroupID) error {
 	if s.t.Snapshot.view.PlacementRev() == 0 {
 		return nil
 	}
+	// A move changes the shard's group, and a merge changes its ID.
 	if now, ok := s.t.Snapshot.view.CurrentShard(id); ok && (now.Group != found || now.ID != id) {
 		s.t.outdated = true
 		return errMoved

@@ -106,6 +106,7 @@ func (f *Footprint) homeIn(v *cluster.View) *home {
 		if len(groups) == 0 {
 			continue
 		}
+		// The storages are in several groups. SystemGroup stands for that.
 		if len(groups) > 1 || h.group != schema.SystemGroup && groups[0] != h.group {
 			h.group = schema.SystemGroup
 			break
@@ -147,6 +148,7 @@ func (b *baseline) floor(definitions, placement int64, in replica.GroupTerm) sch
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	stamp := b.terms[in.Group]
+	// The baseline's timestamp is known to follow only the catalog, the placement and the term that it was noted with.
 	if b.at == 0 || b.definitions != definitions || b.placement != placement || stamp.term != in.Term || time.Since(b.freshAt) > freshFor {
 		return 0
 	}
@@ -235,6 +237,7 @@ func (p *provisional) begin(ctx context.Context, definitions int64, view *cluste
 		p.term, p.isBlind = in.Term, false
 	}
 	at, heard := db.baseline.floor(definitions, view.PlacementRev(), in), db.peers.answered.Load()
+	// A node that has not heard from the manager lately may be cut off, and its statements would only fail their confirmation.
 	ok := at != 0 && heard != nil && time.Since(*heard) < heardWithin
 	if ok && local != nil {
 		var highest schema.Timestamp

@@ -51,6 +51,7 @@ func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, 
 	}
 	return t.commit(ctx, func(ctx context.Context, with With) error {
 		err := publish(ctx, with)
+		// The metadata store may have made the change although its answer is lost.
 		if (errors.Is(err, etcd.ErrClosed) || errors.Is(err, etcd.ErrUnavailable)) && !errors.Is(err, etcd.ErrNotWritten) {
 			return t.Committer.doubt(err)
 		}
@@ -191,6 +192,7 @@ func (db *DB) closeDecision(ctx context.Context, key string, since, committed sc
 func decide(ctx context.Context, txn replica.TxnID, anchor *route.Group) (replica.Outcome, error) {
 	for {
 		o, err := anchor.Decide(ctx, txn, 0, true)
+		// Repeating the request cannot change these answers.
 		if err == nil || errors.Is(err, replica.ErrClosed) || errors.Is(err, replica.ErrTxnUnknown) {
 			return o, err
 		}

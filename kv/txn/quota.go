@@ -66,6 +66,7 @@ func (w *table) measureGrowth(ctx context.Context, locators *vector.Vector, b, o
 	if err := w.eachOldLength(ctx, locators, b.Rows(), old, b, compare); err != nil {
 		return err
 	}
+	// A full table still takes updates that grow only a little, because consumers have to lease and retry its rows.
 	if total > 0 && (hasLongValue || t.added[tbl.Storage()] >= growthWhenFull) && t.isFull(tbl) {
 		return &QuotaError{tbl}
 	}

@@ -45,6 +45,7 @@ func (t *Txn) RecordInserts(tbl *schema.Table, b *vector.Batch) error {
 func (t *Txn) RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool) error {
 	tables = slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool {
 		isViaRoot := slices.ContainsFunc(t.Feed.Publications, func(p schema.Published) bool { return p.IsViaRoot })
+		// The changes of a partitioned table are otherwise sent under the names of its partitions.
 		return t.Partitioning != nil && !isViaRoot || !t.Feed.Records(schema.OpTruncate)
 	})
 	if len(tables) == 0 {

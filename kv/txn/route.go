@@ -117,6 +117,7 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 		}
 	}
 	for i, row := range rows {
+		// Most rows are in the same slice as the one before them.
 		if times != nil && times[row] >= at.Start && times[row] < end {
 			continue
 		}
@@ -130,6 +131,7 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 		}
 		at, tg = p, r.target(p)
 		end = math.MinInt64
+		// The shortcut above holds only for the shard of a single slice.
 		if r.Table.Sliced() && p.Partition != schema.NullPartition && p.Tier == 0 {
 			end = r.Table.SliceEnd(p.Start)
 		}

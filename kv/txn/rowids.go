@@ -54,6 +54,7 @@ type idPool struct {
 func (p *idPool) take(n int, above schema.Timestamp) (first schema.Timestamp, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Old IDs are not used, because the sealer assumes that IDs arrive about in their order.
 	if first = p.next; first <= above || first+schema.Timestamp(n) > p.end || time.Since(p.filledAt) > poolAge {
 		return 0, false
 	}

@@ -20,6 +20,7 @@ const statementsPerShard = 1000
 // leavesRoomToCommit reports whether n more rows of a target go without a reservation. That suits a small
 // statement that is run again after a conflict. The second run has Early, and reserves.
 func (w *table) leavesRoomToCommit(tg *target, n int) bool {
+	// A reservation costs no round trip at a local leader, and a shard that is full would refuse the commit.
 	if tg.overflowed || tg.shard.State == schema.ShardFull || tg.list.Group.Local() != nil {
 		return false
 	}

@@ -135,6 +135,7 @@ func (w *table) shardForRows(view *cluster.View, shards []schema.Shard, from uin
 // groupForStreams returns the first group that this node leads and that takes new shards, or 0.
 func (db *DB) groupForStreams(view *cluster.View) schema.GroupID {
 	for _, g := range view.Groups()[1:] {
+		// A group with a replica on a node whose disk is full would refuse the rows.
 		if view.TakesShards(g) && view.FullNode(g.ID) == 0 && db.Leads(g.ID) {
 			return g.ID
 		}

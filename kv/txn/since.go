@@ -153,6 +153,7 @@ func flatten(ranges []ChangedRange) (flat []ChangedRange) {
 			flat = append(flat, ChangedRange{at, end, top.Newest})
 		}
 		at = end
+		// A range is of no more use once it has ended, or once a newer one covers the rest of it.
 		open = slices.DeleteFunc(open, func(r ChangedRange) bool { return r.Hi <= top.Hi && r.Newest < top.Newest || r.Hi <= at })
 	}
 	return flat

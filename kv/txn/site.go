@@ -80,6 +80,7 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 			return err
 		}
 		switch {
+		// The horizon passes a reader that holds only some tables, so for such a reader only its own table counts.
 		case p.Present < g.Horizon() && (!p.HoldsTables || g.IsCollected(p.Storage, p.Present)):
 			return replica.ErrTooOld
 		case p.Past && g.Forgot(p.Storage) > p.At:
@@ -101,6 +102,7 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 		return nil
 	}
 	switch t := db.opts.Table(p.Storage); {
+	// The table or the index has been dropped, so the rows that were read may be incomplete.
 	case t == nil && !db.Shards.IsFormerAt(p.Storage, p.At, p.Past), t != nil && p.Index != 0 && t.Index(p.Index) == nil && !t.HasRebuilt(p.Index):
 		return ErrTableGone
 	}

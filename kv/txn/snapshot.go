@@ -161,6 +161,7 @@ func (sn *Snapshot) checkTable(tbl *schema.Table) error {
 func (sn *Snapshot) remembered(storage schema.TableID) error {
 	t := sn.txn
 	isCollected := func(g *replica.Group) bool { return g.IsCollected(storage, sn.present) }
+	// The horizon passes a reader that holds only some tables, so for such a reader only its own table counts.
 	if sn.present < t.db.opts.Host.Horizon() && (sn.scope == nil || slices.ContainsFunc(t.db.opts.Host.Groups(), isCollected)) {
 		return replica.ErrTooOld
 	}

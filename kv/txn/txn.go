@@ -314,6 +314,8 @@ func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*ta
 	isWrite := m == tablelock.RowExclusive
 	switch {
 	case w == nil || w.undone:
+	// The transaction has only locked rows so far. It needs a stronger lock on the table now, or may take the newer
+	// descriptor.
 	case !w.isWritten && (isWrite || w.tbl.Version != tbl.Version):
 	case w.tbl == tbl:
 		return w, nil
@@ -418,6 +420,7 @@ func (t *Txn) ChangeTableIn(ctx context.Context, storage schema.TableID, m table
 			err = context.Cause(ctx)
 		}
 	}
+	// A transaction that keeps its snapshot must not change a table that has later commits, because it cannot see their rows.
 	if err != nil || t.isolation == ReadCommitted || t.Snapshot.readTS == 0 {
 		return err
 	}

@@ -52,6 +52,7 @@ func (q *applyQueue) add(m *pb.Message) {
 func (q *applyQueue) pop() (msgs []*pb.Message, calls []func(), ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	// Even a closed queue waits for whoever is applying its messages, so that nothing is applied after the applier has ended.
 	for q.taken || len(q.msgs)+len(q.calls) == 0 && !q.closed {
 		q.cond.Wait()
 	}
@@ -108,6 +109,7 @@ const briefBytes = 8 << 10
 func brief(m *pb.Message, maxBytes int) bool {
 	size := 0
 	for _, e := range m.Entries {
+		// An entry without data begins a term.
 		if size += len(e.Data); size > maxBytes || e.GetType() != pb.EntryNormal || len(e.Data) == 0 {
 			return false
 		}
@@ -240,6 +242,7 @@ func (g *Group) setSole(c *pb.ConfState) {
 		voters = new(slices.Clone(c.Voters))
 	}
 	g.voters.Store(voters)
+	// During a change of members, the outgoing voters count too.
 	g.sole.Store(len(c.Voters) == 1 && c.Voters[0] == g.log.Replica && len(c.VotersOutgoing) == 0)
 	g.followed.Store(!single(c))
 	g.shared.Store(!single(c) && g.m.alike)

@@ -38,6 +38,8 @@ func (g *Group) Settled(ctx context.Context, ts schema.Timestamp) bool {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	l := g.leader
+	// The conditions are those of ReadBarrier: this replica serves, ts is not collected, no commit is undecided, and the term
+	// is confirmed.
 	return l != nil && l.ready && g.h.ctx.Err() == nil && g.serving.Load() == l.term &&
 		ts >= g.Horizon() && len(l.deciding) == 0 && len(g.m.preps) == 0 &&
 		(g.sole.Load() || l.alive() && (l.isVouchedFor(ctx, ts) || l.witnessed(ctx)))
@@ -185,6 +187,7 @@ func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.T
 		l.g.m.mu.Lock()
 		left := wait[:0]
 		for _, d := range wait {
+			// A commit without a timestamp will get one above d.above, which may still be at or below ts.
 			if _, ok := l.deciding[d]; ok && (d.ts == 0 && d.above < ts || d.ts != 0 && d.ts <= ts) {
 				left = append(left, d)
 			}
@@ -208,6 +211,7 @@ func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.T
 // replica that alone has a vote is sure at once; others ask their followers.
 func (l *leader) confirm(ctx context.Context) error {
 	g := l.g
+	// The cheap ways come first. Raft's ReadIndex below always works, but wakes all followers.
 	if g.sole.Load() && g.serving.Load() == l.term || l.witnessed(ctx) || l.askWitness(ctx) {
 		return nil
 	}

@@ -24,6 +24,7 @@ const (
 // leads others. They do without a checkpoint that takes too long, or has a row that is too long for an entry.
 func (g *Group) checkpointSender(ctx context.Context) func([]byte) bool {
 	l := g.Local().leader
+	// With FastFailover, followers keep their shards complete, and so need no checkpoints.
 	if l == nil || !g.followed.Load() || g.h.opts.FastFailover {
 		return nil
 	}

@@ -90,6 +90,7 @@ func (f *flushes) check() error {
 		f.applied, f.idle = applied, 0
 	}
 	idle := time.Duration(f.idle)*h.opts.Tick >= h.opts.FlushIdle
+	// A flush lets the logs be truncated. It is due when they are long, or when the node has become idle.
 	if f.running != nil || applied == durable || (bytes < h.opts.LogBytesMax && !idle) {
 		return nil
 	}

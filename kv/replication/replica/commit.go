@@ -167,10 +167,12 @@ func (cm *Committer) commitsDue() bool {
 		return false
 	}
 	last := cm.waiting[n-1]
+	// A large write set gains nothing from sharing an entry, so it ends the delay.
 	if cm.delay.holds(n) && len(last.w.WriteSet) <= gatherSet && last.w.Staged == 0 {
 		return false
 	}
 	gather := len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= gatherSet
+	// Small commits wait for the entry in flight, unless they fill one of their own.
 	return cm.inflight == 0 || !gather || n >= commitsPerEntry || n*len(last.w.WriteSet) >= MaxInline
 }
 

@@ -180,6 +180,7 @@ func (x *Export) Next(ctx context.Context) (p Page, err error) {
 	if err != nil || tapErr != nil {
 		return p, errors.Join(err, tapErr)
 	}
+	// Later writes are sent once the stored rows have ended, or earlier if too many of them wait in memory.
 	if len(x.run) == 0 && (!x.valid || waiting >= heldPages*x.opts.PageBytes) {
 		var horizon schema.Timestamp
 		if !x.isClosed { // the target will not learn of a later one
@@ -190,6 +191,7 @@ func (x *Export) Next(ctx context.Context) (p Page, err error) {
 		}
 		p.CaughtUp = !x.valid
 	}
+	// While both kinds of pages wait, a page of stored rows follows each streak of later writes, so that the copy ends.
 	if len(x.run) > 0 && (!x.valid || x.streak < maxStreak) {
 		p.Pairs = x.run[0]
 		x.run, x.streak = slices.Delete(x.run, 0, 1), x.streak+1

@@ -119,6 +119,7 @@ func (set *shardSet) foldUnused(ticks int64) {
 
 // load takes a stored shard that sorts after all others. The set has it after the next endPage.
 func (set *shardSet) load(state shardState) {
+	// A page has the shards of only one table.
 	if n := len(set.loading); n == pageShards || n > 0 && set.loading[0].id.Table != state.id.Table {
 		set.endPage()
 	}

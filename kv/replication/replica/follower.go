@@ -113,6 +113,7 @@ func (g *Group) AwaitExpected(ctx context.Context, at schema.Timestamp, placemen
 	switch {
 	case e.at < at || e.placement < placement:
 		return false, false
+	// A replica that is far behind would not catch up within the tick.
 	case applied < e.index && (e.index-applied > maxMarkLag || !g.awaitApplied(ctx, e.index)):
 		if ctx.Err() == nil {
 			g.pauseReads()
@@ -159,8 +160,10 @@ func (g *Group) pauseReads() {
 // does not depend on it.
 func (g *Group) SuitsReaders(storage schema.TableID) bool {
 	switch {
+	// Without a leader no mark can come, and a learner may still be catching up.
 	case g.leaderID.Load() == 0 || g.silent.Load() || !slices.Contains(g.Voters(), g.log.Replica):
 		return false
+	// Append-only shards would first have to be rebuilt, and damaged files may fail the read.
 	case g.m.rows.IsAppendOnly(storage) || g.m.rows.IsCorrupt() || len(g.h.opts.Data.Damaged()) > 0:
 		return false
 	}

@@ -38,5 +38,6 @@ const movesEnded = rowstore.MovesEnded
 // IsCollected reports whether a storage may have lost versions that were visible at ts. The storage 0
 // stands for all. The group's horizon passes a reader that holds only some tables (Horizons.Kept).
 func (g *Group) IsCollected(storage schema.TableID, ts schema.Timestamp) bool {
+	// A reader from before the end of the last move may look for shards that have left the group.
 	return ts < g.Horizon() && (storage == 0 || ts < g.Forgot(storage) || ts < g.Forgot(movesEnded))
 }

@@ -88,6 +88,7 @@ func (m *machine) noteKey(s *shard, write *mvcc.Write) {
 		switch bare := key[:len(key)-1]; {
 		case write.Kind == mvcc.Pack: // a part has further keys, which may lie on either side of the start
 			w.isLost = true
+		// The watch keeps the first written key in the direction of its scan.
 		case isAhead && (w.found == nil || bytes.Compare(bare, w.found) < 0 != w.desc):
 			w.found = bare
 		}

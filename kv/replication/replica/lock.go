@@ -303,6 +303,7 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 		}
 		hash, ok := l.locks.Take(o, w)
 		switch {
+		// The same lock is still taken, so the waiter keeps its place in the line.
 		case w != nil && !ok && hash == w.Hash:
 			w.Again()
 		case w != nil:

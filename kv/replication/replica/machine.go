@@ -348,6 +348,7 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 // command adds the effects of a command to m.batch and returns what publishes them
 // in memory, nil if there are none.
 func (m *machine) command(index uint64, cmd command, body []byte, res *result) (func(), error) {
+	// The count rises before the rows go, so that a follower's reader can tell afterwards that it may have missed some.
 	if m.group != nil && (cmd == cmdDropTable || cmd == cmdDropShards || cmd == cmdDropIndex) {
 		m.group.h.drops.Add(1)
 	}

@@ -147,6 +147,7 @@ func (m *machine) beginMove(id schema.Timestamp, args []byte) (func(), error) {
 	for _, shard := range v.Shards {
 		s, exists := m.shardState(shard)
 		inTheWay := exists && v.Phase == MoveReceiving
+		// The shard is part of another move, or this group has rows of it already.
 		if m.moveList().Of(shard) != nil || inTheWay && s.lastTS != 0 {
 			return nil, fmt.Errorf("%w: group %d has another copy of shard %v", ErrMoveStep, m.gid, shard)
 		}

@@ -105,6 +105,7 @@ func (m *machine) dropRecords(body []byte) (func(), error) {
 	}
 	var gone []TxnID
 	for _, t := range d.resolved {
+		// The leader has listed these commits because all their participants have resolved them.
 		if r := m.two[t]; r != nil && r.Committed && r.decided < two {
 			gone = append(gone, t)
 		}

@@ -160,6 +160,7 @@ func (m *machine) decide(body []byte, res *result) (func(), error) {
 	if p != nil {
 		d.participants = p.participants
 	}
+	// Without a prepare record there are no writes here to wait for.
 	done := p == nil || p.staged == 0 && !p.isScheduled
 	if done && p != nil && o.Committed {
 		ws, closer, err := m.prepWrites(p)

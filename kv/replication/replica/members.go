@@ -39,6 +39,7 @@ func (g *Group) ChangeInTerm(ctx context.Context, term uint64, want Members) err
 			return ErrNotLeader
 		}
 		done, err := l.change(ctx, want)
+		// errChanging only says that an earlier change has not ended yet.
 		if done || err != nil && !errors.Is(err, errChanging) {
 			return err
 		}
@@ -215,6 +216,7 @@ func (g *Group) Successor(fit func(replica uint64) bool) uint64 {
 	var best []uint64
 	var match uint64
 	for _, r := range g.Info().Replicas {
+		// Among the active voters, those with the longest log take over soonest.
 		if r.ID == g.Replica() || r.Learner || !r.Active || r.Match < match || !fit(r.ID) {
 			continue
 		}

@@ -48,6 +48,7 @@ func (l *leader) mayReferTo(locator []byte, ts schema.Timestamp) (bool, error) {
 	// The locks come first. A writer keeps its lock until its version is applied, so one of the two steps sees it.
 	hash := l.locks.Hash(&mvcc.Write{Shard: shard, Kind: mvcc.Lock, Key: key})
 	g.m.mu.Lock()
+	// A lock that excludes KeyShare belongs to a transaction that may delete the row or change its key.
 	isFree := l.alive() && g.m.shards.has(shard) && !l.locks.Any(hash, func(o *rowlock.Owner) bool { return o.Strength.Excludes(KeyShare) })
 	g.m.mu.Unlock()
 	if !isFree {

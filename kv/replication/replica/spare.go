@@ -34,6 +34,8 @@ func (s *spareAppends) received(m *pb.Message, voters []uint64) {
 // canWait reports whether a message has one entry of many small commits, for a follower that is not needed.
 // Few clients would gain nothing from the saved work, and are better served by whichever follower is first.
 func (s *spareAppends) canWait(m *pb.Message, voters []uint64) bool {
+	// Only the slower of two followers can wait, only for a small entry that follows the last acknowledged one, and not in a
+	// race.
 	if len(voters) != 3 || m.GetTo() == s.faster || !slices.Contains(voters, m.GetTo()) || m.GetIndex() != s.acked ||
 		m.GetIndex()%raceEvery == 0 || len(m.Entries) != 1 || !brief(m, briefBytes) {
 		return false

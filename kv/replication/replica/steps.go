@@ -47,6 +47,7 @@ func (l *leader) takeSteps(ctx context.Context, txn TxnID, ts schema.Timestamp, 
 		m.mu.Lock()
 		p, next := m.preps[txn], m.progress[txn].next
 		m.mu.Unlock()
+		// A small transaction is resolved by one entry, and one without a record has been resolved already.
 		if p == nil || !p.isScheduled && p.staged <= LargeChunks {
 			return 0, nil
 		}
@@ -107,6 +108,7 @@ func (m *machine) resolveStep(body []byte) (func(), error) {
 	r := reader{b: body}
 	txn, step := r.txn(), r.progress()
 	from := m.progress[txn].next
+	// A repeated or late step does nothing.
 	if err := r.done(); err != nil || m.preps[txn] == nil || step.next <= from {
 		return nil, err
 	}

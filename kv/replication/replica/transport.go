@@ -80,6 +80,8 @@ func (h *Host) receive(gid schema.GroupID, m *Message, mayRun bool) {
 		return
 	}
 	g := h.Group(gid)
+	// Proposals are never forwarded, snapshots come through ReceiveSnapshot, and a message may be for an earlier replica of
+	// this node.
 	if g == nil || g.silent.Load() || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
@@ -160,6 +162,7 @@ const snapshotPause = 300
 func (d *driver) snapshotFailed(to uint64, err error, took time.Duration) {
 	g := d.g
 	h, most := g.h, snapshotPause*g.h.opts.Tick
+	// The heir must not be the replica that needs the snapshot.
 	if heir := g.successor(); store.Damage(err) != nil && heir != 0 && heir != to && d.resigned.CompareAndSwap(false, true) {
 		ctx, cancel := context.WithTimeout(h.ctx, most)
 		defer cancel()

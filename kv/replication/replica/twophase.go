@@ -136,8 +136,10 @@ func (cm *Committer) DecideWith(ctx context.Context, r DecideRequest) (Outcome, 
 		// Below the floor, a missing record does not prove that there was no commit.
 	case !known && commit && p == nil && attempt != 0 && attempt < g.m.floorTwo:
 		err = ErrExpired
+	// The same holds for a commit in one phase, whose records have their own floor.
 	case !known && r.Doubted && p == nil && attempt < max(g.m.floorOne, g.m.floorTwo):
 		err = ErrExpired
+	// The anchor has not prepared the transaction, so it has no writes to commit.
 	case !known && commit && p == nil:
 		err = ErrTxnUnknown
 	case !known:

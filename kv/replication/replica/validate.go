@@ -30,6 +30,7 @@ func (l *leader) mayWrite(txn TxnID, owner *rowlock.Owner, reads *Reads) bool {
 		if u.id.Table != reads.Table {
 			return false
 		}
+		// Where the keys of the read or of the write are unknown, any write of the table counts.
 		return reads.Keys == nil || owner == nil || slices.ContainsFunc(reads.Keys, func(key []byte) bool {
 			return owner.Writes(u.id, l.locks.Hash(&mvcc.Write{Shard: u.id, Key: key}))
 		})

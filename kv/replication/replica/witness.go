@@ -56,6 +56,7 @@ type inquiry struct {
 func (l *leader) askWitness(ctx context.Context) bool {
 	g := l.g
 	asker, ok := g.h.opts.Transport.(WitnessAsker)
+	// Beyond five voters, asking them one after another would take longer than a round of heartbeats.
 	if voters := len(g.Voters()); !ok || voters < 2 || voters > 5 {
 		return false
 	}
@@ -109,5 +110,6 @@ func (l *leader) majorityWith(witnesses ...Witness) bool {
 			return false
 		}
 	}
+	// The leader is the remaining vote of the majority, provided that it is a voter and still in its term.
 	return len(witnesses) >= len(voters)/2 && slices.Contains(voters, g.log.Replica) && g.term.Load() == l.term && g.serving.Load() == l.term
 }
