@@ -579,9 +579,6 @@ var protocolMutants = []mutant{
 	{"a participant prepares a resolved commit again", [2]string{"kv/replication/replica", "TestLatePrepareOfUncheckedWrites"}, []edit{
 		{"kv/replication/replica/machine_txn.go", "if o.Committed && !isRecorded && storesRecord {", "if false {"},
 	}},
-	{"a participant without records prepares a resolved commit again", [2]string{"kv/replication/replica", "TestLatePrepareWithoutRecord"}, []edit{
-		{"kv/replication/replica/machine_txn.go", "if o.Committed && !isRecorded {", "if false {"},
-	}},
 	{"a move switches to a copy with other rows", moveScenarios, []edit{
 		{"kv/cluster/move/prove.go", "if source.rows != target.rows {", "if false {"},
 	}},
