@@ -41,8 +41,8 @@ type Aggregate struct {
 	spilled int64   // bytes that DISTINCT calls have written to files
 
 	expected int // the argument of ExpectGroups
-	// runCount and runRows are totals of a partial step by runs.
-	runCount, runRows int
+	// splitter is nil unless this is a partial step by runs.
+	splitter *runSplitter
 	// isFull says that a Partial gives its groups early for lack of memory, and not to send collected values.
 	isFull        bool
 	bypass        *bypass     // nil if all rows go into the table
@@ -94,6 +94,9 @@ func newAggregate(input op.Operator, in []types.Type, n *physical.Aggregate, giv
 			c.first = len(exprs)
 			exprs = append(exprs, inputs(g)...)
 		}
+		if c.step == physical.Partial {
+			a.splitter = new(runSplitter)
+		}
 		a.calls = append(a.calls, c)
 		columns += len(c.outputs(gives))
 	}
@@ -120,6 +123,9 @@ func (a *Aggregate) keyTypes() []types.Type {
 	ts := make([]types.Type, len(a.node.Keys))
 	for i, k := range a.node.Keys {
 		ts[i] = k.Type()
+	}
+	if a.splitter != nil {
+		ts = append(ts, types.Of(types.Int4))
 	}
 	return ts
 }
@@ -452,6 +458,9 @@ func (a *Aggregate) group(keys []*vector.Vector, rows vector.Rows) ([]uint32, er
 	if a.frozen != nil {
 		a.runs = hash.Runs{}
 		return a.gids, nil // sieve has set them
+	}
+	if a.splitter != nil {
+		keys = a.splitter.withBatchNumber(keys, rows.N)
 	}
 	a.sizeGroups(rows.N)
 	if err := a.table.Map(a.gids, keys, rows); err != nil {

@@ -33,7 +33,7 @@ func (a *Aggregate) AllowBypass() {
 	isLarge := func(c *call) bool {
 		return c.collects || !c.scaled && slices.Contains(c.state.partials(), vector.Bytes)
 	}
-	if a.table != nil && !slices.ContainsFunc(a.calls, isLarge) {
+	if a.table != nil && a.splitter == nil && !slices.ContainsFunc(a.calls, isLarge) {
 		a.bypass = new(bypass)
 	}
 }

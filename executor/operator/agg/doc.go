@@ -49,9 +49,9 @@
 // cannot be split over workers. If memory runs short, the rows go to a file. They are then sorted
 // and fed to ordinary states, one group at a time (type outside).
 //
-// The aggregates over a series in time can be split nevertheless. A Partial then returns its groups after each
-// batch, and the Final sorts those states and not the rows (types runs and weights). If they overlap in time, it
-// fails, and a physical.Attempt runs the plan that sorts.
+// The aggregates over a series in time can be split nevertheless. A Partial then has a state for each group
+// and batch, and the Final sorts those states and not the rows (types runs and weights). If they overlap in time,
+// it fails, and a physical.Attempt runs the plan that sorts.
 //
 // Percentiles of numbers and times keep only their values, and select from them (type selection). They and
 // some DISTINCT calls can be split: their partial state is one Bytes column with the values (type collected).

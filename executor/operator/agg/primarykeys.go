@@ -28,7 +28,7 @@ func (a *Aggregate) UsePrimaryKeys() {
 			deciding = append(deciding, i)
 		}
 	}
-	if len(deciding) < a.keys {
+	if len(deciding) < a.keys && a.splitter == nil {
 		byRuns := a.table.ByRuns
 		a.table = hash.NewDecidedBy(a.keyTypes(), deciding)
 		a.table.ByRuns = byRuns

@@ -143,14 +143,33 @@ func (s sortedRuns) merge(gids []uint32, in []*vector.Vector, sel []uint16) erro
 	return s.update(gids, in, sel)
 }
 
-// endsRuns reports whether a partial step must return its groups after a batch of so many rows, because other
-// workers may have the rows that follow. It gives up if the runs are so short that sorting the rows is cheaper.
+// runSplitter ends the runs of a partial step after each batch, because other workers may have the rows that follow.
+// The number of the batch is a further, hidden key, so that the runs of many batches can be returned together.
+type runSplitter struct {
+	batches int32
+	keys    []*vector.Vector
+	// runs and rows are totals. runs does not count the groups that have yet to be returned.
+	runs, rows int
+}
+
+func (s *runSplitter) withBatchNumber(keys []*vector.Vector, rows int) []*vector.Vector {
+	s.batches++
+	s.keys = append(append(s.keys[:0], keys...), vector.ConstOf(vector.Int32, vector.IntDatum(int64(s.batches)), rows))
+	return s.keys
+}
+
+// endsRuns reports whether a partial step by runs must return its groups after a batch of so many rows. It gives
+// up if the runs are so short that sorting the rows is cheaper.
 func (a *Aggregate) endsRuns(rows int) (bool, error) {
-	const trialRuns, leastRun = 16 << 10, 4
-	if !slices.ContainsFunc(a.calls, func(c *call) bool { return c.step == physical.Partial }) {
+	const runsAtOnce, trialRuns, leastRun = 1 << 10, 16 << 10, 4
+	s := a.splitter
+	if s == nil {
 		return false, nil
 	}
-	if a.runCount, a.runRows = a.runCount+a.groups, a.runRows+rows; a.runCount > trialRuns && a.runRows < leastRun*a.runCount {
+	if s.rows += rows; a.table != nil && a.groups < runsAtOnce {
+		return false, nil
+	}
+	if s.runs += a.groups; s.runs > trialRuns && s.rows < leastRun*s.runs {
 		return false, unfitRuns()
 	}
 	return true, nil

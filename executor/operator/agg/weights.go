@@ -62,14 +62,19 @@ func (w *weight) push(p summary.Point) {
 }
 
 // pushAll is push in local variables, for a weight of at least 3 points. It returns how many points were later
-// than the one before.
+// than the one before. It stops at a gap that exceeds an int64, because those are slower to convert.
 func (w *weight) pushAll(times []int64, values []float64) (n int) {
-	kind, area, before, last := w.kind, w.area, w.beforeLast, w.last
-	for values = values[:len(times)]; n < len(times) && times[n] > last.Time; n++ {
-		area += areaBetween(kind, before, last)
-		before, last = last, summary.Point{Time: times[n], Value: values[n]}
+	// Two sums take turns, so that an addition need not wait for the one before.
+	area, other, before, last := w.area, 0.0, w.beforeLast, w.last
+	isLinear, gap := w.kind == summary.Linear, last.Time-before.Time
+	for values = values[:len(times)]; n < len(times) && times[n] > last.Time && gap > 0; n++ {
+		if isLinear {
+			before.Value = (before.Value + last.Value) / 2
+		}
+		area, other = other, area+float64(before.Value*float64(gap))
+		gap, before, last = times[n]-last.Time, last, summary.Point{Time: times[n], Value: values[n]}
 	}
-	w.n, w.area, w.beforeLast, w.last = w.n+int64(n), area, before, last
+	w.n, w.area, w.beforeLast, w.last = w.n+int64(n), area+other, before, last
 	return n
 }
 

@@ -72,11 +72,9 @@ func localToUTC(e *kernel.Env, out *vector.Vector, src []int64, rows vector.Rows
 	bad, dst := false, out.I64[:len(src)]
 	// Neighbouring rows mostly have one offset. It holds for the wall clocks in [from, to).
 	var from, to, offset int64
-	for i, us := range src {
-		switch {
-		case us >= from && us < to:
-			us -= offset
-		case !isInf(us):
+	for i := 0; i < len(src); i += 1 + shiftWithin(dst[i+1:], src[i+1:], from, to, offset) {
+		us := src[i]
+		if !isInf(us) {
 			if us = z.ToUTC(us); !inRange(us) {
 				bad = true
 			} else if !isInf(us) {
@@ -86,6 +84,19 @@ func localToUTC(e *kernel.Env, out *vector.Vector, src []int64, rows vector.Rows
 		dst[i] = us
 	}
 	return !bad || !kernel.AnyFails(out, rows, func(i int) bool { return !inRange(out.I64[i]) })
+}
+
+// shiftWithin subtracts an offset from the leading values that lie in [from, to), and returns their number. Without
+// calls, its loop stays in registers.
+func shiftWithin(dst, src []int64, from, to, offset int64) int {
+	dst = dst[:len(src)]
+	for i, us := range src {
+		if us < from || us >= to {
+			return i
+		}
+		dst[i] = us - offset
+	}
+	return len(src)
 }
 
 // steadyClocks returns the offset at an instant, and a range of wall clocks, perhaps empty, that all have it. The
