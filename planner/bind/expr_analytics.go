@@ -14,26 +14,41 @@ import (
 
 // This file binds median, heartbeat_agg and IGNORE NULLS in terms of other functions.
 
-// rewriteAggregate adapts a bound call of median or heartbeat_agg.
-func (b *Binder) rewriteAggregate(sig *function.Signature, a *logical.Agg, pos int) (err error) {
-	switch {
-	case !sig.Analytic:
-	case sig.Name == "median" && !a.Distinct:
+// rewriteMedian turns a bound call of median into one of percentile_cont.
+func rewriteMedian(sig *function.Signature, a *logical.Agg) {
+	if sig.Analytic && sig.Name == "median" && !a.Distinct {
 		a.Func = function.MakeID("percentile_cont", []types.ID{types.Float8, a.T.ID}, false)
 		a.Direct = []expr.Expr{expr.Const{Value: vector.FloatDatum(0.5), T: types.Of(types.Float8)}}
 		a.Order = []physical.SortKey{{Expr: a.Args[0]}}
-	case sig.Name == "heartbeat_agg":
-		// The aggregate adds the duration in UTC. A bucket with a time zone lasts as long as it does in that zone.
-		start, _ := a.Args[1].(expr.Call)
-		if start.Func != "time_bucket(interval,timestamptz,text,timestamptz,interval)" && start.Func != "date_trunc(text,timestamptz,text)" {
+	}
+}
+
+// measureHeartbeats replaces the duration and the liveness among the arguments of heartbeat_agg by their lengths from
+// the start. As in the toolkit, days and months are those of the session's time zone. But a bucket lasts as long
+// as it does in its own zone, so that a continuous aggregate does not depend on a session.
+func (b *Binder) measureHeartbeats(args []expr.Expr, pos int) error {
+	var zone []expr.Expr
+	if start, ok := args[1].(expr.Call); ok {
+		switch sig := function.ByID(start.Func); {
+		case sig.ID == "time_bucket(interval,timestamptz,text,timestamptz,interval)", sig.ID == "date_trunc(text,timestamptz,text)":
+			zone = start.Args[2:3]
+		case sig.Name == "time_bucket": // in UTC
 			return nil
 		}
-		var end expr.Expr
-		if end, err = b.call("date_add", []expr.Expr{start, a.Args[2], start.Args[2]}, pos); err == nil {
-			a.Args[2], err = b.call("-", []expr.Expr{end, start}, pos)
+	}
+	for i := 2; i < len(args); i++ {
+		if c, ok := args[i].(expr.Const); ok && vector.IntervalOf(c.Value.W).Days == 0 && vector.IntervalOf(c.Value.W).Months == 0 {
+			continue
+		}
+		end, err := b.call("date_add", append([]expr.Expr{args[1], args[i]}, zone...), pos)
+		if err == nil {
+			args[i], err = b.call("-", []expr.Expr{end, args[1]}, pos)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // interpolatedHeartbeats binds the interpolate of a heartbeat_agg. ok is false for that of gap filling.

@@ -470,9 +470,7 @@ func (b *Binder) aggregate(name string, u *userAggregate, e *ast.FuncCall, sc *s
 		return nil, err
 	}
 	agg := logical.Agg{Func: sig.ID, Args: args, Distinct: e.Distinct, Filter: filter, T: t, Order: order, Fold: fold}
-	if err := b.rewriteAggregate(sig, &agg, e.Pos); err != nil {
-		return nil, err
-	}
+	rewriteMedian(sig, &agg)
 	owner, err := sc.aggregateOwner(agg, subs, e.Pos)
 	if err != nil {
 		return nil, err

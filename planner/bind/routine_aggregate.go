@@ -80,11 +80,7 @@ func (b *Binder) aggregateSignature(name string, u *userAggregate, e *ast.FuncCa
 		return nil, err
 	}
 	u.args, u.argTypes, u.state = c.args, c.argTypes, c.result
-	var columns []expr.Expr
-	for i, t := range append([]types.Type{u.state}, u.argTypes...) {
-		columns = append(columns, expr.Column{Index: i, T: t})
-	}
-	step, isStrict, err := b.callSupport(o, a.Transition, columns)
+	step, isStrict, err := b.callSupport(o, a.Transition, columnsOfTypes(append([]types.Type{u.state}, u.argTypes...)))
 	if err != nil {
 		return nil, resolve.WithPosition(err, e.Pos)
 	}
@@ -97,6 +93,13 @@ func (b *Binder) aggregateSignature(name string, u *userAggregate, e *ast.FuncCa
 	return function.ByID(function.RoutineID(uint32(o.ID), o.Name, expr.VolatilityOf(step), isStrict, function.Aggregate)), nil
 }
 
+func columnsOfTypes(list []types.Type) (columns []expr.Expr) {
+	for i, t := range list {
+		columns = append(columns, expr.Column{Index: i, T: t})
+	}
+	return columns
+}
+
 // aggregateArguments casts the arguments of a signature from aggregateSignature, and returns the type of its result.
 func (b *Binder) aggregateArguments(sig *function.Signature, u *userAggregate, e *ast.FuncCall, args []expr.Expr) ([]expr.Expr, types.Type, *physical.Fold, error) {
 	if u != nil {
@@ -104,6 +107,9 @@ func (b *Binder) aggregateArguments(sig *function.Signature, u *userAggregate, e
 	}
 	b.showArguments(sig, args, e)
 	args, t, err := b.arguments(sig, args, e.Pos)
+	if err == nil && sig.Name == "heartbeat_agg" {
+		err = b.measureHeartbeats(args, e.Pos)
+	}
 	return args, t, nil, err
 }
 
@@ -136,6 +142,9 @@ func (b *Binder) initialIfEmpty(state expr.Expr, u *userAggregate, sc, owner *sc
 // the privilege to execute it, and not the caller.
 func (b *Binder) callSupport(o *schema.Object, f schema.SupportFunction, args []expr.Expr) (x expr.Expr, isStrict bool, err error) {
 	if f.ID == 0 {
+		if x, isStrict, err := b.inlineSupport(f.Builtin, args); x != nil || err != nil {
+			return x, isStrict, err
+		}
 		sig, err := function.Resolve(f.Builtin, typesOf(args))
 		if err != nil {
 			return nil, false, err
@@ -211,7 +220,7 @@ func (b *Binder) findSupport(o *schema.Object, name ast.Name, inputs []types.Typ
 		}
 	}
 	if found == nil {
-		return findBuiltinSupport(name, inputs)
+		return b.findBuiltinSupport(name, inputs)
 	}
 	switch called := found.Function; {
 	case called.Procedure, called.Aggregate != nil, called.Result.ID == types.Trigger:
@@ -238,10 +247,15 @@ func (b *Binder) findSupport(o *schema.Object, name ast.Name, inputs []types.Typ
 func isPolymorphic(t types.Type) bool { return t.ID.IsPolymorphic() }
 
 // findBuiltinSupport is findSupport for a name that no user-defined function fits.
-func findBuiltinSupport(name ast.Name, inputs []types.Type) (f schema.SupportFunction, result types.Type, isStrict bool, err error) {
+func (b *Binder) findBuiltinSupport(name ast.Name, inputs []types.Type) (f schema.SupportFunction, result types.Type, isStrict bool, err error) {
 	f.Builtin = name.Parts[len(name.Parts)-1]
 	if len(name.Parts) > 1 && name.Parts[len(name.Parts)-2] != "pg_catalog" {
 		return f, result, false, function.NotFound(resolve.JoinName(name.Parts), inputs)
+	}
+	if x, isStrict, err := b.inlineSupport(f.Builtin, columnsOfTypes(inputs)); err != nil {
+		return f, result, false, err
+	} else if x != nil {
+		return f, x.Type().Plain(), isStrict, nil
 	}
 	// Polymorphic inputs are tried with an example, and the result is then expressed in their terms again.
 	examples := slices.Clone(inputs)

@@ -56,7 +56,7 @@ pg_restore_relation_stats pg_restore_attribute_stats pg_clear_relation_stats pg_
 multirange int4multirange int8multirange nummultirange datemultirange tsmultirange tstzmultirange range_intersect_agg
 point box circle line lseg path polygon macaddr money xpath
 nextval currval setval lastval
-candlestick_agg with_bounds extrapolated_delta extrapolated_rate
+uddsketch tdigest with_bounds extrapolated_delta extrapolated_rate
 `) {
 		out[name] = true
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 	"github.com/dejaq/fasti/sql/value/summary"
 )
 
@@ -58,8 +59,8 @@ func addTick(c *summary.Candle, args []*vector.Vector, row int) error {
 	return nil
 }
 
-// addHeartbeat takes (time, start, duration, liveness). The intervals are added in UTC, so that the result does
-// not depend on the session.
+// addHeartbeat takes (time, start, duration, liveness). The intervals are added in UTC, because the binder has
+// turned local days and months into their lengths.
 func addHeartbeat(h *summary.Heartbeats, args []*vector.Vector, row int) (err error) {
 	live, covered := summary.Period{Start: args[0].I64[row]}, summary.Period{Start: args[1].I64[row]}
 	if covered.End, err = datetime.ShiftTimestamp(covered.Start, vector.IntervalOf(args[2].W128[row]), nil); err != nil {
@@ -113,12 +114,15 @@ func stateAdder(add func(*summary.Observations, summary.Kind, int64, []byte)) fu
 func distinctAdder(t types.Type) func(*summary.Distinct, []*vector.Vector, int) error {
 	const defaultBuckets = 1 << 15
 	var key []byte
+	settings := value.Default()
 	return func(d *summary.Distinct, args []*vector.Vector, row int) error {
 		buckets, v := int32(defaultBuckets), args[len(args)-1]
 		if len(args) == 2 {
 			buckets = args[0].I32[row]
 		}
 		switch {
+		case t.Elem().ID == types.Enum: // a restore may give the labels other numbers
+			key = append(key[:0], value.Text(t, vector.At(v, row), settings)...)
 		case v.Kind == vector.Int32: // a column may be widened between two summaries
 			key = keys.AppendInt64(key[:0], int64(v.I32[row]))
 		case hash.Normalizes(t):
