@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 )
 
 // An entry is one object in the table of contents of pg_dump's custom format. Unlike the plain
@@ -73,9 +74,10 @@ func parseArchive(data []byte) ([]entry, error) {
 	for range dateFields {
 		r.number()
 	}
-	for range 3 { // the database, and the versions of the server and of pg_dump
-		r.text()
-	}
+	r.text() // the database
+	r.text() // the version of the server
+	var dumpMajor int
+	_, _ = fmt.Sscanf(r.text(), "%d", &dumpMajor) // an unknown version counts as old, which grants less
 	var entries []entry
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		e := entry{id: strconv.Itoa(r.number())}
@@ -83,6 +85,9 @@ func parseArchive(data []byte) ([]entry, error) {
 		e.catalog, e.oid, e.name, e.kind = r.text(), r.text(), r.text(), r.text()
 		e.isBeforeData = r.number() == preDataSection
 		e.create, e.drop = r.text(), r.text()
+		if dumpMajor < 17 && strings.HasSuffix(e.kind, "ACL") {
+			e.create = withoutMaintain(e.create)
+		}
 		r.text() // the COPY statement
 		e.namespace = r.text()
 		r.text() // the tablespace

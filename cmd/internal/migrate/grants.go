@@ -48,6 +48,17 @@ func invertGrants(script string) (undo string, grants []string) {
 	return strings.Join(inverse, "") + ";", grants
 }
 
+// withoutMaintain spells out ALL in the grants on tables of a pg_dump before version 17, which meant no MAINTAIN.
+func withoutMaintain(script string) string {
+	return grantStatement.ReplaceAllStringFunc(script, func(statement string) string {
+		verb := grantStatement.FindStringSubmatchIndex(statement)[2*3] // where the third group begins
+		if rest, isAll := strings.CutPrefix(statement[verb:], "GRANT ALL ON TABLE"); isAll {
+			return statement[:verb] + "GRANT SELECT,INSERT,REFERENCES,DELETE,TRIGGER,TRUNCATE,UPDATE ON TABLE" + rest
+		}
+		return statement
+	})
+}
+
 const withdrawalPrefix = "withdrawn: "
 
 // rememberWithdrawals records the grants to writers among outdated steps. We cannot know whether they

@@ -72,6 +72,17 @@ func TestStepOf(t *testing.T) {
 	}
 }
 
+// TestAllOfOldDumps checks that ALL from pg_dump 15 does not grant MAINTAIN, and that names and other objects stay.
+func TestAllOfOldDumps(t *testing.T) {
+	const script = `REVOKE ALL ON TABLE t FROM o; GRANT @ ON TABLE "GRANT ALL ON TABLE" TO r WITH GRANT OPTION; GRANT ALL(a) ON TABLE t TO r;
+		ALTER DEFAULT PRIVILEGES FOR ROLE o GRANT @ ON TABLES  TO r; GRANT ALL ON SEQUENCE s TO r;`
+	for _, kind := range []string{"ACL", "DEFAULT ACL"} {
+		got, err := parseArchive(archiveOf(14, 1, entry{kind: kind, create: strings.ReplaceAll(script, "@", "ALL")}))
+		require.NoError(t, err)
+		require.Equal(t, strings.ReplaceAll(script, "@", "SELECT,INSERT,REFERENCES,DELETE,TRIGGER,TRUNCATE,UPDATE"), got[0].create)
+	}
+}
+
 // FuzzParseArchive checks that no input causes a panic, or more entries than it has bytes.
 func FuzzParseArchive(f *testing.F) {
 	f.Add(archiveOf(16, 1, entry{name: "t", needs: []string{"2"}}))
