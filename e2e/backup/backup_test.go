@@ -256,3 +256,15 @@ func TestS3(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	fails(t, "no S3 credentials", "backup", "--verify", "--to", place)
 }
+
+// TestRestoreIntoExistingRole restores the membership of a NOINHERIT role into a role of that name which inherits.
+func TestRestoreIntoExistingRole(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	source, target, place := startNode(t), startNode(t), t.TempDir()
+	psql(t, source, "CREATE ROLE top", "CREATE ROLE clerk NOINHERIT IN ROLE top")
+	backUp(t, source, place)
+	psql(t, target, "CREATE ROLE clerk")
+	succeeds(t, restoreArgs(target, place)...)
+	require.Equal(t, "t|f", psql(t, target, "SELECT pg_has_role('clerk', 'top', 'MEMBER'), pg_has_role('clerk', 'top', 'USAGE')"))
+}

@@ -240,6 +240,12 @@ func (r *Role) Inherits(m Member) bool {
 	return r.Inherit
 }
 
+// SetInherits sets that option of a membership of r. It is stored only if it differs from the role's attribute,
+// because every release can read the other memberships.
+func (r *Role) SetInherits(m *Member, inherits bool) {
+	m.HasOwnInherit, m.Inherit = inherits != r.Inherit, inherits && !r.Inherit
+}
+
 // Clone returns a copy of o that shares nothing with it.
 func (o *Object) Clone() *Object {
 	c := *o

@@ -20,13 +20,14 @@ type granting struct {
 	grantor schema.ObjectID
 	// namesGrantor says that the statement has GRANTED BY, as those of pg_dumpall do.
 	namesGrantor bool
+	cascades     bool
 }
 
 // grantRole binds GRANT and REVOKE of roles.
 func (b *binder) grantRole(s *ast.Grant) (*bound.Statement, error) {
 	c := bound.NewChange(b.View())
 	st := c.Statement(map[bool]string{false: "GRANT ROLE", true: "REVOKE ROLE"}[s.Revoke])
-	g := granting{binder: b, change: c, st: st, grantor: b.User()}
+	g := granting{binder: b, change: c, st: st, grantor: b.User(), cascades: s.Cascade}
 	if s.GrantedBy != "" {
 		o, err := b.LookupRole(s.GrantedBy)
 		if err != nil {
@@ -115,7 +116,7 @@ func (g granting) add(role, member *schema.Object, options ast.MembershipOptions
 	r := g.change.Object(member).Role
 	i := slices.IndexFunc(r.Members, func(m schema.Member) bool { return m.Role == role.ID })
 	if i < 0 {
-		r.Members = append(r.Members, schema.Member{Role: role.ID, Grantor: g.grantor})
+		r.Members = append(r.Members, schema.Member{Role: role.ID, Grantor: g.grantorOf(role)})
 		return g.setOptions(r, &r.Members[len(r.Members)-1], options)
 	}
 	m, before := &r.Members[i], r.Members[i]
@@ -131,7 +132,7 @@ func (g granting) add(role, member *schema.Object, options ast.MembershipOptions
 	if *m == before {
 		g.st.Notice("role \"%s\" is already a member of role \"%s\"", member.Name, role.Name)
 	} else if m.Admin && !before.Admin {
-		m.Grantor = g.grantor
+		m.Grantor = g.grantorOf(role)
 	}
 	return err
 }
@@ -152,11 +153,47 @@ func (g granting) remove(role, member *schema.Object, options ast.MembershipOpti
 		return nil
 	}
 	r := g.change.Object(member).Role
-	if options != (ast.MembershipOptions{}) {
-		return g.setOptions(r, &r.Members[i], options)
+	losesAdmin := r.Members[i].Admin && (options == ast.MembershipOptions{} || options.Admin != nil)
+	if options == (ast.MembershipOptions{}) {
+		r.Members = slices.Delete(r.Members, i, i+1)
+	} else if err := g.setOptions(r, &r.Members[i], options); err != nil {
+		return err
 	}
-	r.Members = slices.Delete(r.Members, i, i+1)
+	if !losesAdmin || r.Superuser { // a superuser's grants need no option
+		return nil
+	}
+	return g.removeGrantsBy(role, member.ID)
+}
+
+// removeGrantsBy ends the memberships in role that a grantor has given, which needs CASCADE.
+func (g granting) removeGrantsBy(role *schema.Object, grantor schema.ObjectID) error {
+	isDependent := func(m schema.Member) bool { return m.Role == role.ID && m.Grantor == grantor }
+	for _, o := range g.View().Objects(schema.RoleObject) {
+		if o.ID == grantor || !slices.ContainsFunc(g.current(o.ID).Role.Members, isDependent) {
+			continue
+		}
+		if !g.cascades {
+			return sqlerr.New(sqlerr.DependentObjectsStillExist, "dependent privileges exist").WithHint("Use CASCADE to revoke them too.")
+		}
+		if err := g.remove(role, o, ast.MembershipOptions{}); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// grantorOf returns the role that a grant of role depends on: the nearest one with the ADMIN option whose
+// privileges the current role has.
+func (g granting) grantorOf(role *schema.Object) schema.ObjectID {
+	if g.namesGrantor || g.IsSuperuser() {
+		return g.grantor
+	}
+	for _, id := range privilege.Inherited(g.View(), g.grantor) {
+		if slices.ContainsFunc(g.current(id).Role.Members, func(m schema.Member) bool { return m.Role == role.ID && m.Admin }) {
+			return id
+		}
+	}
+	return g.grantor
 }
 
 // setOptions applies the options that are named to m, a membership of r.
@@ -165,7 +202,7 @@ func (g granting) setOptions(r *schema.Role, m *schema.Member, options ast.Membe
 		m.Admin = *options.Admin
 	}
 	if options.Inherit != nil {
-		setInherit(r, m, *options.Inherit)
+		r.SetInherits(m, *options.Inherit)
 	}
 	if options.Set != nil {
 		m.DeniesSet = !*options.Set
@@ -174,11 +211,6 @@ func (g granting) setOptions(r *schema.Role, m *schema.Member, options ast.Membe
 		return g.requireMembershipOptions()
 	}
 	return nil
-}
-
-// setInherit stores the option only if it differs from the role's attribute. Every release can read the other memberships.
-func setInherit(r *schema.Role, m *schema.Member, inherits bool) {
-	m.HasOwnInherit, m.Inherit = inherits != r.Inherit, inherits && !r.Inherit
 }
 
 func (b *binder) requireMembershipOptions() error {

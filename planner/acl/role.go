@@ -81,7 +81,19 @@ func (b *binder) createRole(s *ast.CreateRole) (*bound.Statement, error) {
 			}
 		}
 	}
-	return st, nil
+	return st, g.addCreator(o)
+}
+
+// addCreator gives the current role the membership in a new role that createrole_self_grant asks for.
+func (g granting) addCreator(role *schema.Object) error {
+	if g.IsSuperuser() || g.Options.Setting == nil {
+		return nil
+	}
+	options, _ := g.Options.Setting("createrole_self_grant")
+	if options = strings.ToLower(options); strings.TrimSpace(options) == "" {
+		return nil
+	}
+	return g.add(role, g.current(g.User()), ast.MembershipOptions{Set: new(strings.Contains(options, "set")), Inherit: new(strings.Contains(options, "inherit"))})
 }
 
 // roleOptions applies the attributes among the options to r.
@@ -237,7 +249,7 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 	// Until the cluster's level allows that, they follow the attribute.
 	if n.Role.Inherit != o.Role.Inherit && b.requireMembershipOptions() == nil {
 		for i, m := range n.Role.Members {
-			setInherit(n.Role, &n.Role.Members[i], o.Role.Inherits(m))
+			n.Role.SetInherits(&n.Role.Members[i], o.Role.Inherits(m))
 		}
 	}
 	// Whoever gives fasti a password takes the node for closed, and may not know of the second superuser.

@@ -53,7 +53,7 @@ func ignoredSettings() (list []Definition) {
 	add(quantity, `backend_flush_after=0 gin_pending_list_limit=4MB io_combine_limit=128kB log_parameter_max_length=-1
 		log_parameter_max_length_on_error=0 log_temp_files=-1 logical_decoding_work_mem=64MB max_stack_depth=2MB min_parallel_index_scan_size=512kB
 		min_parallel_table_scan_size=8MB vacuum_buffer_usage_limit=2MB wal_skip_threshold=2MB`)
-	add(func(string) func(string) (string, error) { return nil }, `backtrace_functions createrole_self_grant default_tablespace
+	add(func(string) func(string) (string, error) { return nil }, `backtrace_functions default_tablespace
 		dynamic_library_path=$libdir extension_control_path=$system local_preload_libraries
 		session_preload_libraries temp_tablespaces wal_consistency_checking`)
 	const levels = "debug5 debug4 debug3 debug2 debug1 info notice warning error log fatal panic"
@@ -91,18 +91,22 @@ func strictSettings() []Definition {
 		only("transform_null_equals", "off", boolean("transform_null_equals")),
 		only("timezone_abbreviations", "Default", func(text string) (string, error) { return text, nil }),
 		{Name: "exit_on_error", Default: "off", check: boolean("exit_on_error"), Description: "Terminate session on any error."},
-		{Name: restrictedKindsName, check: relationKinds, Description: "Prohibits access to non-system relations of specified kinds."},
+		{Name: restrictedKindsName, check: listOf(restrictedKindsName, "view", "foreign-table"), Description: "Prohibits access to non-system relations of specified kinds."},
+		{Name: "createrole_self_grant", check: listOf("createrole_self_grant", "set", "inherit"), Description: "Sets the options with which a CREATEROLE user gets a role that it creates."},
 	}
 }
 
 const restrictedKindsName = "restrict_nonsystem_relation_kind"
 
-func relationKinds(text string) (string, error) {
-	kinds, ok := splitIdentifiers(text)
-	if !ok || slices.ContainsFunc(kinds, func(kind string) bool { return kind != "view" && kind != "foreign-table" }) {
-		return "", Invalid(restrictedKindsName, text)
+// listOf checks a list of some words.
+func listOf(name string, words ...string) func(string) (string, error) {
+	return func(text string) (string, error) {
+		list, ok := splitIdentifiers(text)
+		if !ok || slices.ContainsFunc(list, func(word string) bool { return !slices.Contains(words, word) }) {
+			return "", Invalid(name, text)
+		}
+		return text, nil
 	}
-	return text, nil
 }
 
 // quantity checks a number with an optional unit of size or time, and keeps it as it is written.

@@ -479,7 +479,9 @@ func (p *planner) merge(o, old *schema.Object, isKept bool) *schema.Object {
 	}
 	if o.Role != nil {
 		for _, m := range o.Role.Members {
-			if isNew(m.Role) {
+			// The existing role may have another INHERIT. Below the level, such a membership cannot be stored.
+			merged.Role.SetInherits(&m, o.Role.Inherits(m))
+			if isNew(m.Role) && (!m.HasOwnInherit || p.Level >= cluster.LevelMembershipOptions) {
 				merged.Role.Members, changed = append(merged.Role.Members, m), true
 			}
 		}

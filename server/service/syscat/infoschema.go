@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/planner/privilege"
 )
 
 // informationSources are the views of information_schema. They show what the
@@ -644,10 +645,10 @@ func (r *Reader) columnPrivilegeRows(e *emitter) error {
 	return nil
 }
 
-// enabled reports whether the current role belongs to the role of that name.
+// enabled reports whether the current role has the privileges of the role of that name.
 func (r *Reader) enabled(name string) bool {
 	me, role := r.me(), r.roleNamed(name)
-	return me.ok() && role.ok() && (me.bool("rolsuper") || r.isMember(me, role.oid("oid"), false, map[uint32]bool{}))
+	return me.ok() && role.ok() && privilege.Inherits(r.view, schema.ObjectID(me.oid("oid")), schema.ObjectID(role.oid("oid")))
 }
 
 // shownGrant reports whether a view of privileges shows one of them: the current role
@@ -669,9 +670,8 @@ func (r *Reader) enabledRoleRows(e *emitter) error {
 }
 
 func (r *Reader) applicableRoleRows(e *emitter) error {
-	me := r.me()
 	r.each("pg_auth_members", func(m row) {
-		if me.ok() && (me.bool("rolsuper") || r.isMember(me, m.oid("member"), false, map[uint32]bool{})) {
+		if r.enabled(r.roleName(m.oid("member"))) {
 			e.add(r.roleName(m.oid("member")), r.roleName(m.oid("roleid")), m.bool("admin_option"))
 		}
 	})
