@@ -41,6 +41,8 @@ func (b *binder) checkColumnActions(t *schema.Table, s *ast.Alter) error {
 		case t.PartitionOf != nil && a.Kind == "ADD COLUMN":
 			return sqlerr.New(sqlerr.WrongObjectType, "cannot add column to a partition")
 		case verb == "" || t.Column(a.Name) < 0:
+		case a.Kind == "SET EXPRESSION" && (t.PartitionOf != nil || s.Only && len(b.View().PartitionsOf(t)) > 0):
+			return sqlerr.NotSupported("SET EXPRESSION on only a part of a partitioned table").At(a.Pos)
 		case t.PartitionOf != nil:
 			return errDefinition("cannot %s inherited column \"%s\"", verb, a.Name)
 		case s.Only && len(b.View().PartitionsOf(t)) > 0:

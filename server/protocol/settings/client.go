@@ -69,6 +69,7 @@ func clientSettings() []Definition {
 		shown("checkpoint_timeout", "5min", "Sets the maximum time between automatic WAL checkpoints."),
 		shown("fsync", "on", "Forces synchronization of updates to disk."),
 		shown("full_page_writes", "on", "Writes full pages to WAL when first modified after a checkpoint."),
+		shown("io_method", "sync", "Selects the method for executing asynchronous I/O."),
 		shown("track_counts", "on", "Collects statistics on database activity."),
 		either("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
 		shown("data_directory_mode", "0700", "Shows the mode of the data directory."),

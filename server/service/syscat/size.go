@@ -90,14 +90,14 @@ func sizeBytes(c *call) (vector.Datum, error) {
 	if unit := strings.TrimSpace(s[end:]); unit != "" {
 		bits := -1
 		for _, u := range sizeUnits() {
-			if strings.EqualFold(u.name, unit) {
+			if strings.EqualFold(u.name, unit) || u.bits == 0 && strings.EqualFold(unit, "B") {
 				bits = int(u.bits)
 			}
 		}
 		if bits < 0 {
 			return vector.NullDatum, sqlerr.New(sqlerr.InvalidParameterValue, "invalid size: \"%s\"", c.text(0)).
 				WithDetail("Invalid size unit: \"%s\".", unit).
-				WithHint("Valid units are \"bytes\", \"kB\", \"MB\", \"GB\", \"TB\", and \"PB\".")
+				WithHint("Valid units are \"bytes\", \"B\", \"kB\", \"MB\", \"GB\", \"TB\", and \"PB\".")
 		}
 		if d, err = d.Mul(decimal.FromInt64(1 << bits)); err != nil {
 			return vector.NullDatum, err

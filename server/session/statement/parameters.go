@@ -1,6 +1,7 @@
 package statement
 
 import (
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/types"
@@ -16,10 +17,29 @@ func (st *Statement) Subject() *Statement {
 		return st
 	}
 	subject := &Statement{Text: st.Text, AST: explain.Stmt, ParamTypes: st.ParamTypes}
-	if st.HasVariables {
-		subject.Use(st.Variables)
+	switch v := st.Variables; {
+	case explain.GenericPlan && len(v.Values)+len(v.Relations) == 0: // such as a function's EXECUTE without USING
+		subject.ParamTypes = withUnusedParameters(st.ParamTypes, explain.Stmt)
+	case st.HasVariables:
+		subject.Use(v)
 	}
 	return subject
+}
+
+// withUnusedParameters extends the declared types to the last parameter of stmt. A parameter that stmt skips
+// becomes a text, because nothing else could determine its type.
+func withUnusedParameters(declared []types.Type, stmt ast.Stmt) []types.Type {
+	all := slices.Clone(declared)
+	ast.Walk(stmt, func(node any) bool {
+		if p, ok := node.(*ast.Param); ok && p.N > len(declared) && p.N <= math.MaxUint16 {
+			for len(all) < p.N {
+				all = append(all, types.Of(types.Text))
+			}
+			all[p.N-1] = types.Of(types.Invalid)
+		}
+		return true
+	})
+	return all
 }
 
 // ResolveParameters completes st.ParamTypes by planning the subject of st. A statement that is not

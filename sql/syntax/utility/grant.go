@@ -201,7 +201,12 @@ func (p *parser) defaultPrivileges(pos int) ast.Stmt {
 	p.ExpectWord(lex.KwOn)
 	kind, ok := p.phrase(defaultKinds[:])
 	if !ok {
-		p.Fail()
+		p.later(sqlerr.NotSupported("ALTER DEFAULT PRIVILEGES ON LARGE OBJECTS").At(p.Pos()))
+		p.ExpectWord(lex.KwLarge)
+		if !p.IsName("objects") {
+			p.Fail()
+		}
+		p.Next()
 	}
 	g.Kind = strings.ToUpper(kind)
 	p.grantees(g)
