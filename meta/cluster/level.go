@@ -78,6 +78,10 @@ const (
 	LevelMaintain = 17
 	// LevelAggregates allows CREATE AGGREGATE. An earlier release would take the aggregate for a function.
 	LevelAggregates = 17
+	// LevelArchiveHistory lets a table record its archive's folders and conversions. An earlier release would forget them.
+	LevelArchiveHistory = 17
+	// LevelUnvalidatedNotNull allows NOT NULL … NOT VALID. An earlier release would take it for a CHECK.
+	LevelUnvalidatedNotNull = 17
 )
 
 // Levels is the range of levels that a program supports.

@@ -151,6 +151,7 @@ func (t *Table) fields(c *codec, formers int) {
 	repeated(c, 117, &t.RowSecurity.Policies, (*RowPolicy).fields)
 	signed(c, 80, &t.RetentionMonths)
 	c.text(250, &t.Archive)
+	c.texts(251, &t.ArchiveFolders)
 	c.text(280, &t.Mapping.Origin)
 	c.text(281, &t.Mapping.Measurement)
 	c.flag(282, &t.Mapping.IsRecorded)
@@ -221,6 +222,13 @@ func (col *Column) fields(c *codec) {
 		c.require(col.Role <= TimeRole)
 	}
 	c.text(281, &col.SentAs)
+	repeated(c, 250, &col.Conversions, (*Conversion).fields)
+}
+
+func (v *Conversion) fields(c *codec) {
+	c.text(1, &v.Zone)
+	c.text(2, &v.From)
+	c.text(3, &v.To)
 }
 
 // typeOID is the OID of a user's type or domain, if there is one.
@@ -241,6 +249,7 @@ func (k *Check) fields(c *codec) {
 	c.flag(4, &k.NotValid)
 	repeated(c, 95, &k.Depends, (*Dependency).fields)
 	c.text(5, &k.Comment)
+	c.flag(6, &k.IsNotNull)
 }
 
 func (x *Index) fields(c *codec) {

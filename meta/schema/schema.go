@@ -90,6 +90,18 @@ type Column struct {
 	// column's in case; see Table.SentName.
 	Role   ColumnRole
 	SentAs string
+	// Conversions lists what DDL has done to the values since the table got an archive, oldest first.
+	Conversions []Conversion
+}
+
+// Conversion is a change of a column's values, which archived files have missed. The zero value is one that cannot be
+// repeated. Dumps and archived files have it as JSON.
+type Conversion struct {
+	// Zone is the time zone of a cast between date, timestamp and timestamptz.
+	Zone string `json:"zone,omitempty"`
+	// From and To are the labels of ALTER TYPE … RENAME VALUE, which always differ.
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
 }
 
 // Identity says whether and how a column is an identity column.
@@ -110,7 +122,9 @@ type Check struct {
 	Columns []ColumnID
 	// NotValid says that rows stored before it have not been checked.
 	NotValid bool
-	Comment  string
+	// IsNotNull marks a NOT NULL that is NotValid. Its validation replaces it with the column's NotNull.
+	IsNotNull bool
+	Comment   string
 	// Depends lists the user-defined functions that the condition calls.
 	Depends []Dependency
 }
@@ -191,6 +205,9 @@ type Table struct {
 	// Archive is the place that must have the rows of a slice before the slice is dropped, or "". It only
 	// holds slices back. The permission to write there is stored outside the catalog, so no copy gets it.
 	Archive string
+	// ArchiveFolders has the paths of all folders that the table has claimed, so that a restored table finds them
+	// again. Like Archive, they give no permission.
+	ArchiveFolders []string
 	// Policies are the stored settings of the table's background jobs, ordered by kind.
 	Policies []Policy
 	// Indexes are the secondary indexes in the order of their creation, those of
@@ -293,6 +310,16 @@ func (t *Table) ColumnByID(id ColumnID) int {
 	return -1
 }
 
+// UnvalidatedNotNull returns the NOT NULL of a column if that is NOT VALID, and otherwise nil.
+func (t *Table) UnvalidatedNotNull(id ColumnID) *Check {
+	for i := range t.Checks {
+		if k := &t.Checks[i]; k.IsNotNull && slices.Contains(k.Columns, id) {
+			return k
+		}
+	}
+	return nil
+}
+
 // Sliced reports whether the table is cut by time.
 func (t *Table) Sliced() bool { return t.Time >= 0 }
 
@@ -382,7 +409,7 @@ func (t *Table) Clone() *Table {
 	c.Columns = slices.Clone(t.Columns)
 	for i := range c.Columns {
 		col := &c.Columns[i]
-		col.Depends, col.ACL = slices.Clone(col.Depends), slices.Clone(col.ACL)
+		col.Depends, col.ACL, col.Conversions = slices.Clone(col.Depends), slices.Clone(col.ACL), slices.Clone(col.Conversions)
 	}
 	c.ACL, c.Checks, c.Dropped = slices.Clone(t.ACL), slices.Clone(t.Checks), slices.Clone(t.Dropped)
 	c.Depends, c.Materialized = slices.Clone(t.Depends), t.Materialized.clone()
@@ -399,7 +426,7 @@ func (t *Table) Clone() *Table {
 	if d := t.Declared; d != nil {
 		c.Declared = &DeclaredLayout{Key: slices.Clone(d.Key), OrderBy: slices.Clone(d.OrderBy)}
 	}
-	c.Policies = slices.Clone(t.Policies)
+	c.Policies, c.ArchiveFolders = slices.Clone(t.Policies), slices.Clone(t.ArchiveFolders)
 	c.PartitionBy = slices.Clone(t.PartitionBy)
 	c.OrderBy = slices.Clone(t.OrderBy)
 	c.Indexes = slices.Clone(t.Indexes)
