@@ -196,7 +196,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 	case *physical.Scan:
 		return b.scan(n)
 	case *physical.ArchiveScan:
-		return b.env.Archives.Scan(n), nil
+		return b.env.Archives(n), nil
 	case *physical.VirtualScan:
 		return values.NewVirtual(b.env.Virtual, n.Namespace, n.Name, n.Columns, typesOf(n.Out)), nil
 	case *physical.Input:

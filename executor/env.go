@@ -31,9 +31,7 @@ type Env struct {
 	// Virtual computes system tables.
 	Virtual values.Provider
 	// Archives reads the archives of tables.
-	Archives interface {
-		Scan(*physical.ArchiveScan) op.Operator
-	}
+	Archives func(*physical.ArchiveScan) op.Operator
 	// Keys returns the observer of the foreign keys of t and of those that refer to it, or nil if there are
 	// none. That includes the ancestors of a partition, up to but without below, which may be nil.
 	Keys func(t, below *schema.Table) write.Keys

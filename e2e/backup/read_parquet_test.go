@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -50,8 +52,40 @@ func TestReadParquet(t *testing.T) {
 			"ALTER TABLE cpu RENAME n TO m", "ALTER TABLE cpu RENAME TO other")
 		expect(t, "|276\nnew|852", "SELECT note, sum(m) FROM "+archived+" GROUP BY 1 ORDER BY 2")
 		expect(t, "24", "SELECT count(*) FROM "+archived+" WHERE note IS NULL")
-		psql(t, dsn, "ALTER TABLE other RENAME TO cpu", "ALTER TABLE cpu ALTER note DROP DEFAULT, ALTER note TYPE int USING 1")
+		psql(t, dsn, "ALTER TABLE other RENAME TO cpu", "ALTER TABLE cpu ALTER note DROP DEFAULT, ALTER note TYPE int USING length(note)")
+		refuses(t, dsn, `column "note" was converted since the file was written`, "SELECT note FROM "+archived)
+		psql(t, dsn, "ALTER TABLE cpu ALTER note TYPE numeric", "UPDATE cpu SET note = 1e12", dropBefore(4), "UPDATE cpu SET note = 1", "ALTER TABLE cpu ALTER note TYPE int")
+		archived += " WHERE ts >= '2020-01-03 00:00+00'"
 		refuses(t, dsn, `column "note": a value does not fit the column's present type (SQLSTATE 42804)`, "SELECT note FROM "+archived)
+	})
+	run("converted values", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, "CREATE TYPE mood AS ENUM ('sad', 'glad')",
+			"ALTER TABLE cpu ADD a timestamp, ADD b timestamp, ADD c timestamptz, ADD d timestamptz, ADD f real, ADD m mood, ADD s text",
+			"UPDATE cpu SET a = ts, b = ts, c = ts, d = ts, f = n / 10.0, m = (enum_range(NULL::mood))[n % 2 + 1], s = n",
+			"CREATE TABLE twin AS TABLE cpu", dropBefore(2))
+		// The twin keeps its rows, and so shows what the archived ones must become.
+		for _, table := range []string{"cpu", "twin"} {
+			psql(t, dsn, "SET timezone = 'Europe/Berlin'", "ALTER TABLE "+table+` ALTER a TYPE timestamptz, ALTER b TYPE timestamptz USING b AT TIME ZONE 'Asia/Tokyo',
+				ALTER c TYPE timestamp, ALTER d TYPE date USING d::date, ALTER f TYPE float8, ALTER s TYPE int USING s::int, ALTER ts TYPE timestamp`)
+		}
+		psql(t, dsn, "ALTER TYPE mood RENAME VALUE 'sad' TO 'low'", "SELECT drop_chunks('cpu', older_than => '2020-01-04'::timestamp)",
+			"ALTER TYPE mood RENAME VALUE 'glad' TO 'sad'", "ALTER TYPE mood RENAME VALUE 'low' TO 'glad'")
+		for _, condition := range []string{"true", "ts = '2020-01-02 00:00'"} {
+			digest := "SELECT count(*), md5(string_agg(r::text, '' ORDER BY n)) FROM %s r WHERE " + condition
+			expect(t, psql(t, dsn, fmt.Sprintf(digest, "twin")), fmt.Sprintf(digest, "(TABLE cpu UNION ALL SELECT * FROM "+archived+")"))
+		}
+		psql(t, dsn, "ALTER TABLE cpu ALTER n TYPE int USING n * 1000")
+		refuses(t, dsn, "42804", "SELECT n FROM "+archived)
+	})
+	run("a drop after the snapshot", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, dropBefore(2))
+		conn, err := pgconn.Connect(t.Context(), dsn)
+		require.NoError(t, err)
+		defer func() { _ = conn.Close(t.Context()) }()
+		require.NoError(t, conn.Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; "+countCPU).Close())
+		psql(t, dsn, dropBefore(3))
+		require.NoError(t, conn.Exec(t.Context(), "SELECT count(*) FROM "+archived+" WHERE ts < '2020-01-01 12:00+00'").Close())
+		require.ErrorContains(t, conn.Exec(t.Context(), "SELECT count(*) FROM "+archived).Close(), "SQLSTATE 40001")
 	})
 	run("pages with NULLs", func(t *testing.T, archived, _ string) {
 		psql(t, dsn, "ALTER TABLE cpu ADD s text, ADD b bool, ADD d numeric(9, 2), ADD z numeric",
@@ -119,6 +153,36 @@ func TestReadParquet(t *testing.T) {
 		require.NoError(t, os.RemoveAll(folder+"/../archives"))
 		refuses(t, dsn, "mount its storage", "SELECT sum(n) FROM "+archived)
 	})
+}
+
+// TestRestoredTableFindsItsArchive dumps and backs up a table that has changed its name, its place and its values, with
+// views on its first folder. Both copies must load, and read that folder once they have taken it over.
+func TestRestoredTableFindsItsArchive(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Need(t, "pg_dump", "psql")
+	fastitest.Parallel(t)
+	dsn, first, backups := startNode(t), t.TempDir(), t.TempDir()
+	psql(t, dsn, createCPU, "CREATE TYPE mood AS ENUM ('sad')", "ALTER TABLE cpu ADD m mood DEFAULT 'sad', ADD unit int DEFAULT 1")
+	folder := psql(t, dsn, archiveTo("cpu", first))
+	psql(t, dsn, dropBefore(3), "ALTER TYPE mood RENAME VALUE 'sad' TO 'low'", "ALTER TABLE cpu ALTER unit TYPE int USING unit * 1000",
+		"CREATE VIEW a_view AS SELECT n, m FROM read_parquet('"+folder+"/*.parquet')",
+		"CREATE MATERIALIZED VIEW a_total AS SELECT count(*), min(m) FROM a_view", "CREATE MATERIALIZED VIEW a_copy AS TABLE a_total",
+		"ALTER TABLE cpu RENAME TO other", "CREATE SCHEMA moved", "ALTER TABLE other SET SCHEMA moved",
+		archiveTo("moved.other", t.TempDir()), "ALTER TABLE moved.other RESET (archive)", "CREATE TABLE cpu (unrelated int)")
+	backUp(t, dsn, backups)
+	dump := filepath.Join(t.TempDir(), "dump.sql")
+	out, err := fastitest.Command(t, "pg_dump", "-f", dump, dsn).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	restored, dumped := startNode(t), startNode(t)
+	succeeds(t, restoreArgs(restored, backups)...)
+	psql(t, dumped, `\i `+dump)
+	for _, dsn := range []string{restored, dumped} {
+		refuses(t, dsn, "no superuser has called", "TABLE a_view")
+		require.Equal(t, folder, psql(t, dsn, archiveTo("moved.other", first, ", take_over => true")))
+		require.Equal(t, "48|low", psql(t, dsn, "REFRESH MATERIALIZED VIEW a_total", "TABLE a_total"))
+		refuses(t, dsn, "42804", "SELECT unit FROM read_parquet('"+folder+"/*.parquet')")
+	}
 }
 
 // TestReadParquetInCluster reads an archive through each node, alone and together with the table's shards.

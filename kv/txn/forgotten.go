@@ -82,6 +82,14 @@ func (sn *Snapshot) lostBy(s *read.Spec) (before int64, err error) {
 	return before, err
 }
 
+// CheckNotDropped returns the error of a scan of the times in [lo, hi), if slices there were dropped after the snapshot.
+func (sn *Snapshot) CheckNotDropped(t *schema.Table, lo, hi int64) error {
+	if _, err := sn.lostBy(&read.Spec{Table: t, Lo: lo, Hi: hi}); err != nil {
+		return txnerr.WithTable(t, err)
+	}
+	return nil
+}
+
 // allowForDrops takes over an open scan. If that has lost slices, it returns one that fails when it comes to them,
 // so that a query for the newest rows, or for any few, still succeeds.
 func (sn *Snapshot) allowForDrops(ctx context.Context, sc read.Scan, s read.Spec) (read.Scan, error) {

@@ -9,12 +9,18 @@ import (
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // This file binds read_parquet. A call reads the table that owns the archive, as far as columns, privileges and
 // policies are concerned, so the planner opens no file.
 
-const readParquet = "read_parquet"
+const (
+	readParquet = "read_parquet"
+	// archiveOf is the argument by which a view names the table. The path would not tell that in a dump, because a
+	// restored table has not claimed its folders yet.
+	archiveOf = "archive_of"
+)
 
 // readsArchive reports whether t calls read_parquet. A user's function of that name takes precedence.
 func (b *Binder) readsArchive(t *ast.FuncRef) bool {
@@ -23,8 +29,8 @@ func (b *Binder) readsArchive(t *ast.FuncRef) bool {
 		!slices.ContainsFunc(b.View().Objects(schema.FunctionObject), func(o *schema.Object) bool { return o.Name == readParquet })
 }
 
-// archiveFolder checks the arguments of read_parquet, and returns the folder that they name.
-func archiveFolder(t *ast.FuncRef) (string, error) {
+// archiveFolder checks the arguments of read_parquet, and returns the folder and the table that they name.
+func archiveFolder(t *ast.FuncRef) (folder string, table *ast.Const, _ error) {
 	call, path := t.Funcs[0], ""
 	for i, arg := range call.Args {
 		x := arg.Expr
@@ -39,36 +45,54 @@ func archiveFolder(t *ast.FuncRef) (string, error) {
 		switch literal, _ := x.(*ast.Const); {
 		case i == 0 && arg.Name == "" && literal != nil && literal.Kind == ast.String:
 			path = literal.Raw
+		case i > 0 && arg.Name == archiveOf && literal != nil && literal.Kind == ast.String:
+			table = literal
 		case i == 0 || arg.Name != "union_by_name" || literal == nil: // the files are always united
-			return "", sqlerr.NotSupported("read_parquet with other arguments than a literal path and union_by_name").At(t.Pos)
+			return "", nil, sqlerr.NotSupported("read_parquet with other arguments than a literal path and union_by_name").At(t.Pos)
 		}
 	}
 	if t.Ordinality || len(t.ColDefs) > 0 || t.FuncDefs != nil {
-		return "", sqlerr.NotSupported("read_parquet with ORDINALITY or a column definition list").At(t.Pos)
+		return "", nil, sqlerr.NotSupported("read_parquet with ORDINALITY or a column definition list").At(t.Pos)
 	}
-	return strings.TrimSuffix(path, "/*.parquet"), nil
+	return strings.TrimSuffix(path, "/*.parquet"), table, nil
 }
 
-// archivedTable returns the table whose archive a folder is.
-func (b *Binder) archivedTable(folder string) (*schema.Table, error) {
-	if archives, ok := b.Options.Catalog.(resolve.Archives); ok {
-		if t, err := archives.ArchivedTable(folder); t != nil || err != nil {
-			return t, err
-		}
+// archivedTable returns the table whose archive a folder is. A name is taken on trust, because the scan opens only
+// a folder that the table has claimed.
+func (b *Binder) archivedTable(folder string, name *ast.Const) (t *schema.Table, err error) {
+	if name != nil {
+		t, err = b.tableOfLiteral(name)
+	} else if archives, ok := b.Options.Catalog.(resolve.Archives); ok {
+		t, err = archives.ArchivedTable(folder)
+	}
+	if t != nil && t.Sliced() || err != nil {
+		return t, err
 	}
 	return nil, sqlerr.New(sqlerr.UndefinedTable, "\"%s\" is not the archive of a table in this database", folder).
 		WithHint("Write 'FOLDER/*.parquet' with a folder from fasti.archives. fasti restore reads the archives of dropped tables, and fasti import other files.")
 }
 
+// tableOfLiteral returns the table that a string names, or nil for another relation. In a view, it follows a rename.
+func (b *Binder) tableOfLiteral(name *ast.Const) (*schema.Table, error) {
+	if ref := b.viewing.find(name.Pos); ref != nil {
+		return b.View().TableByID(schema.TableID(ref.ID)), nil
+	}
+	r, err := b.LookupStoredRelation(ast.Name{Pos: name.Pos, Parts: resolve.SplitName(name.Raw)})
+	if err == nil && r.Table != nil {
+		b.viewing.note(name.Pos, schema.ObjectID(r.Table.ID), r.Table.Namespace, nil)
+	}
+	return r.Table, err
+}
+
 func (b *Binder) archiveRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, error) {
-	folder, err := archiveFolder(t)
+	folder, name, err := archiveFolder(t)
 	if err != nil {
 		return nil, nil, err
 	}
 	if b.body != nil && b.body.object != nil && b.body.object.Function.Standard { // nothing would put it after its table in a dump
 		return nil, nil, sqlerr.NotSupported("read_parquet in a BEGIN ATOMIC or RETURN body").WithHint("Read a view there, or write the body as a string.").At(t.Pos)
 	}
-	owner, err := b.archivedTable(folder)
+	owner, err := b.archivedTable(folder, name)
 	if err == nil {
 		err = b.CheckSchemaUsage(ast.Name{Parts: []string{owner.Namespace, owner.Name}})
 	}
@@ -96,6 +120,12 @@ func (b *Binder) archiveRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, e
 	}
 	if b.viewing != nil && b.body == nil { // a column that was added later must not make a name ambiguous
 		it.cols = it.cols[:min(len(it.cols), len(t.Alias.Cols))]
+	}
+	if call := t.Funcs[0]; b.viewing.records() && b.body == nil && name == nil {
+		call.Args = append(call.Args, ast.Arg{Name: archiveOf, Expr: &ast.Const{Kind: ast.String, Raw: format.Ident(owner.Namespace) + "." + format.Ident(owner.Name)}})
+	}
+	if b.naming != nil {
+		b.naming.ReadsArchive = true
 	}
 	b.naming.noteFunctionInFrom(t, nil, logical.SetCall{})
 	if err := it.rename(t.Alias, "function", t.Pos); err != nil {

@@ -1,13 +1,18 @@
 package ddl
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -47,8 +52,109 @@ func (b *binder) archiveSlices(c *Call) (*bound.Statement, error) {
 		return nil, err
 	}
 	change := bound.NewChange(b.View())
-	if err := b.archive(change.Table(t), c.option("place")); err != nil {
+	t = change.Table(t)
+	if err := b.archive(t, c.option("place")); err != nil {
 		return nil, err
 	}
+	if b.keepsArchiveHistory(t) && !slices.Contains(t.ArchiveFolders, c.Folder) {
+		t.ArchiveFolders = append(t.ArchiveFolders, c.Folder)
+	}
 	return c.answer(change, vector.NullDatum), nil
+}
+
+// keepsArchiveHistory reports whether t has or had an archive, and may record what its files need.
+func (b *binder) keepsArchiveHistory(t *schema.Table) bool {
+	return (t.Archive != "" || len(t.ArchiveFolders) > 0) && b.RequireLevel(cluster.LevelArchiveHistory, "") == nil
+}
+
+// archiveHistory is the option with which a dump tells a table how to find and read its archived files.
+type archiveHistory struct {
+	Folders []string                       `json:"folders,omitempty"`
+	Columns map[string][]schema.Conversion `json:"columns,omitempty"`
+}
+
+func archiveHistoryText(t *schema.Table) (string, bool) {
+	h := archiveHistory{Folders: t.ArchiveFolders, Columns: map[string][]schema.Conversion{}}
+	for _, c := range t.Columns {
+		if len(c.Conversions) > 0 {
+			h.Columns[c.Name] = c.Conversions
+		}
+	}
+	if len(h.Folders)+len(h.Columns) == 0 {
+		return "", false
+	}
+	text, err := json.Marshal(h)
+	return string(text), err == nil
+}
+
+func (b *binder) setArchiveHistory(t *schema.Table, v *option) error {
+	var h archiveHistory
+	if json.Unmarshal([]byte(v.text), &h) != nil {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"archive_history\"").At(v.pos)
+	}
+	t.ArchiveFolders = h.Folders
+	for i := range t.Columns {
+		t.Columns[i].Conversions = h.Columns[t.Columns[i].Name]
+	}
+	return b.RequireLevel(cluster.LevelArchiveHistory, "the option archive_history")
+}
+
+func clearArchiveHistory(t *schema.Table, _ bool) {
+	t.ArchiveFolders = nil
+	for i := range t.Columns {
+		t.Columns[i].Conversions = nil
+	}
+}
+
+// conversionOf describes how the values of a column get the type to. using is the bound USING, or else the column. The
+// result is nil if it is enough to read the text of an old value as the new type, which may fail but is never wrong.
+func (b *binder) conversionOf(using expr.Expr, ordinal int, to types.Type) []schema.Conversion {
+	to = to.Base()
+	zone := b.Options.Values.Zone.String()
+	// Look through the casts to the new type, or through AT TIME ZONE. An abbreviation may mean another zone in a session.
+	for call, ok := using.(expr.Call); ok && using.Type().ID == to.ID && (call.T.Mod < 0 || call.T.Mod == to.Mod); call, ok = using.(expr.Call) {
+		if sig := function.ByID(call.Func); sig != nil && sig.Kind == function.Cast {
+			using = call.Args[0]
+			continue
+		}
+		if call.Func == "timezone(text,timestamp)" || call.Func == "timezone(text,timestamptz)" {
+			if name, ok := call.Args[0].(expr.Const); ok && (strings.Contains(name.Value.S, "/") || strings.EqualFold(name.Value.S, "UTC")) {
+				zone, using = name.Value.S, call.Args[1]
+			}
+		}
+		break
+	}
+	from := using.Type().Base()
+	among := func(t types.Type, list ...types.ID) bool { return slices.Contains(list, t.Elem().ID) }
+	times := []types.ID{types.Date, types.Timestamp, types.Timestamptz}
+	numbers := []types.ID{types.Int2, types.Int4, types.Int8, types.Numeric, types.Float4, types.Float8}
+	switch column, isColumn := using.(expr.Column); {
+	case !isColumn || column.Index != ordinal:
+	case from.ID == to.ID && from.Def == to.Def,
+		among(from, numbers...) && among(to, numbers...),
+		among(from, types.JSON, types.JSONB) && among(to, types.JSON, types.JSONB),
+		among(from, types.Int2, types.Int4, types.Int8, types.Numeric, types.Bool, types.Enum, types.UUID) && to.IsString(),
+		among(from, types.Text, types.Varchar) && !among(to, append(times, types.Timetz)...):
+		return nil
+	case slices.Contains(times, from.ID) && slices.Contains(times, to.ID):
+		return []schema.Conversion{{Zone: zone}}
+	}
+	return []schema.Conversion{{}}
+}
+
+// noteRenamedLabel records a new label of an enum in the columns whose archived files have the old one.
+func (b *binder) noteRenamedLabel(c *bound.Change, enum schema.ObjectID, from, to string) {
+	for _, t := range c.View.Tables() {
+		for i, col := range t.Columns {
+			if !containsType(col.Type, enum) || !b.keepsArchiveHistory(t) {
+				continue
+			}
+			var renaming schema.Conversion // that of a label inside an array or a composite value cannot be repeated
+			if col.Type.Base().ID == types.Enum {
+				renaming = schema.Conversion{From: from, To: to}
+			}
+			changed := &c.Table(t).Columns[i]
+			changed.Conversions = append(changed.Conversions, renaming)
+		}
+	}
 }

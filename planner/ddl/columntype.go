@@ -46,6 +46,13 @@ func (b *binder) alterColumnType(c *bound.Change, t *schema.Table, i int, a *ast
 	if err := b.retypable(c, t, i, a.Expr == nil && widens(col.Type, def.Type, t.Time == i)); err != nil {
 		return err
 	}
+	if b.keepsArchiveHistory(old) {
+		using := value
+		if a.Expr == nil {
+			using = expr.Column{Index: was, T: col.Type}
+		}
+		col.Conversions = append(col.Conversions, b.conversionOf(using, was, def.Type)...)
+	}
 	change := b.retypingOf(t, i)
 	// Without USING, a column of a domain has passed that domain's checks already.
 	keepsRows := a.Expr == nil && col.Type == def.Type || change.keepsValues(col.Type, def.Type) && change.isUnchangedColumn(value, was)

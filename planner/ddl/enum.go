@@ -195,6 +195,7 @@ func (b *binder) renameLabel(c *bound.Change, o *schema.Object, a *ast.AlterActi
 		return err
 	}
 	c.Object(o).Labels[i] = a.To
+	b.noteRenamedLabel(c, o.ID, a.Name, a.To)
 	return nil
 }
 

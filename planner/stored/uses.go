@@ -49,6 +49,8 @@ type Uses struct {
 	Casts map[*ast.Cast]Conversion
 	// WholeRows lists the relations whose whole rows the text reads as values.
 	WholeRows []schema.ObjectID
+	// ReadsArchive says that the text calls read_parquet.
+	ReadsArchive bool
 }
 
 // Object is an object with the name that it had during the analysis. A system table has the ID 0.

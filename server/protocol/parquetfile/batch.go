@@ -28,6 +28,8 @@ var ErrType = errors.New("a value does not fit the column's present type")
 type Wanted struct {
 	Column int
 	Type   types.Type
+	// Convert turns the text of a stored value into one of Type. If it is nil, the text is parsed.
+	Convert func(text string) (vector.Datum, error)
 }
 
 // Batch holds decoded rows, and keeps its memory for the next ones. The zero value is ready for use.
@@ -70,7 +72,7 @@ func (r *Reader) source(w Wanted) (_ *node, isNative bool) {
 	if k := slices.Index(r.exactOf, w.Column); k >= 0 {
 		return r.nodes[len(r.columns)+k], false
 	}
-	return r.nodes[w.Column], r.columns[w.Column].Type == w.Type.String()
+	return r.nodes[w.Column], w.Convert == nil && r.columns[w.Column].Type == w.Type.String()
 }
 
 // MayHave reports whether a row group may have a value in [first, last], in a column of integers, dates or timestamps.
@@ -119,6 +121,7 @@ type Group struct {
 type cursor struct {
 	*node
 	t        types.Type
+	convert  func(string) (vector.Datum, error)
 	isNative bool
 	pages    parquet.Pages
 	page     parquet.Page
@@ -135,7 +138,7 @@ func (r *Reader) OpenGroup(group int, wanted []Wanted) (_ *Group, err error) {
 	g := &Group{columns: make([]cursor, len(wanted)), left: rows.NumRows(), rowBytes: 1}
 	for i, w := range wanted {
 		c := &g.columns[i]
-		if c.t = w.Type; w.Column < 0 {
+		if c.t, c.convert = w.Type, w.Convert; w.Column < 0 {
 			continue
 		}
 		if c.node, c.isNative = r.source(w); c.isNested() {
@@ -308,8 +311,16 @@ func (c *cursor) appendConverted(out *vector.Builder, n int) error {
 		if v.IsNull() {
 			continue
 		}
-		c.text = c.leaf.appendText(c.text[:0], v)
-		d, err := value.Parse(c.t, string(c.text), settings)
+		var d vector.Datum
+		var err error
+		switch c.text = c.leaf.appendText(c.text[:0], v); {
+		case c.convert != nil:
+			d, err = c.convert(string(c.text))
+		case v.Kind() == parquet.Float && c.t.ID == types.Float8: // the cast keeps digits that the text lacks
+			d = vector.FloatDatum(float64(v.Float()))
+		default:
+			d, err = value.Parse(c.t, string(c.text), settings)
+		}
 		if err != nil {
 			return ErrType
 		}

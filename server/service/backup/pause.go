@@ -26,7 +26,7 @@ func (p *planner) pauseDeletion() {
 				p.notes = append(p.notes, fmt.Sprintf("the retention of %s is paused, so that it drops no restored rows; RESET (retention_paused) resumes it", name))
 			}
 			if isCopy {
-				t.Archive = ""
+				t.Archive, t.ArchiveFolders = "", nil
 			} else if t.Archive != "" {
 				p.notes = append(p.notes, fmt.Sprintf("%s drops no slices until fasti.archive_slices is called for it again", name))
 			}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"math"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -21,7 +23,7 @@ import (
 // Claim lets t write to a folder of a place, and returns its path. view is the catalog of the caller's
 // transaction, which goes on to store the place in t. Without takeOver, Claim refuses a folder that
 // another table may still write.
-func (s *Service) Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (path, warning string, _ error) {
+func (s *Service) Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, warning string, _ error) {
 	if v := s.Cluster.View(); v.Level() < cluster.LevelArchives {
 		return "", "", sqlerr.New(sqlerr.FeatureNotSupported, "an archive is not supported %s", v.UntilLevelRises())
 	}
@@ -54,9 +56,15 @@ func (s *Service) claim(ctx context.Context, view *catalog.View, t *schema.Table
 	if err != nil {
 		return nil, err
 	}
+	// A folder keeps its name when its table is renamed. A restored table has no record, but knows its folders.
+	for _, known := range t.ArchiveFolders {
+		if dir, name := path.Split(known); dir == strings.TrimRight(location, "/")+"/" && shelf.IsFolder(name) {
+			fresh.Folder = name
+		}
+	}
 	former := recordOf(records, t.ID, location)
 	if former != nil {
-		fresh.Folder = former.Folder // the table may have been renamed
+		fresh.Folder = former.Folder
 	}
 	label, err := shelf.ReadLabel(ctx, p, fresh.Folder)
 	hasLabel := err == nil

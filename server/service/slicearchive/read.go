@@ -1,6 +1,7 @@
 package slicearchive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,15 @@ import (
 	"github.com/dejaq/fasti/executor/operator/scan"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/server/protocol/parquetfile"
 	"github.com/dejaq/fasti/server/service/slicearchive/shelf"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // This file runs read_parquet. It opens no path that a statement names, but only the folder in a table's record.
@@ -35,7 +39,10 @@ const (
 	undefinedFile = "58P01"
 )
 
-var errRenamed = errors.New("may have been renamed since another table wrote the file")
+var (
+	errRenamed   = errors.New("may have been renamed since another table wrote the file")
+	errConverted = errors.New("was converted since the file was written, in a way that cannot be repeated")
+)
 
 // TableOf returns the table that has archived its rows in a folder, or 0.
 func (s *Service) TableOf(ctx context.Context, folder string) (schema.TableID, error) {
@@ -46,13 +53,16 @@ func (s *Service) TableOf(ctx context.Context, folder string) (schema.TableID, e
 	return 0, err
 }
 
-// Scan returns the operator of a plan node.
-func (s *Service) Scan(n *physical.ArchiveScan) op.Operator { return &archiveScan{service: s, node: n} }
+// Scan returns the operator of a plan node, which runs in tx.
+func (s *Service) Scan(n *physical.ArchiveScan, tx *txn.Txn) op.Operator {
+	return &archiveScan{service: s, node: n, tx: tx}
+}
 
 // archiveScan reads several files at once, in rounds. No goroutine outlives a call of Next.
 type archiveScan struct {
 	service *Service
 	node    *physical.ArchiveScan
+	tx      *txn.Txn
 
 	q      *op.Context
 	memory *op.Account
@@ -69,7 +79,7 @@ type archiveScan struct {
 func (a *archiveScan) Open(q *op.Context) (err error) {
 	defer func() { err = q.Explain(err) }() // the place is not to blame for a cancellation
 	s, t := a.service, a.node.Table
-	*a = archiveScan{service: s, node: a.node, q: q, memory: q.Memory.Child("Archive Scan"), first: math.MinInt64, last: math.MaxInt64}
+	*a = archiveScan{service: s, node: a.node, tx: a.tx, q: q, memory: q.Memory.Child("Archive Scan"), first: math.MinInt64, last: math.MaxInt64}
 	records, err := s.loadOwn(q.Go)
 	if err != nil {
 		return err
@@ -85,10 +95,29 @@ func (a *archiveScan) Open(q *op.Context) (err error) {
 		return err
 	}
 	a.restrictTimes()
+	if err := a.checkSnapshot(); err != nil {
+		return err
+	}
 	for range min(int64(q.Workers), max(q.OperatorMemory()/readerBytes, 1)) {
 		a.readers = append(a.readers, &fileReader{archiveScan: a})
 	}
 	return nil
+}
+
+// checkSnapshot fails if the files may have rows that were still in the table at the statement's snapshot. The
+// transaction may have read those there, and would count them twice.
+func (a *archiveScan) checkSnapshot() error {
+	// The listing may know of a drop that this node has yet to hear of.
+	if err := a.service.DB.Sync(a.q.Go); err != nil {
+		return err
+	}
+	t := a.service.Catalog.Table(a.node.Table.ID)
+	if t == nil || len(a.files) == 0 {
+		return nil
+	}
+	const never = math.MaxInt64 / 2 // leaves room for the change of the epoch
+	last := slices.MaxFunc(a.files, func(a, b shelf.File) int { return cmp.Compare(a.Last, b.Last) }).Last
+	return a.tx.Snapshot.CheckNotDropped(t, max(a.files[0].First, -never)-unixMicros(t, 0), min(last, never)+1-unixMicros(t, 0))
 }
 
 // restrictTimes evaluates the bounds of the time column, and drops the files whose names rule them out.
@@ -105,7 +134,8 @@ func (a *archiveScan) restrictTimes() {
 		a.files = nil
 	}
 	// The names have instants. The unit of an integer column may have changed since, so only its bounds in the files count.
-	if places := layout.Of(t); t.TimeUnit == 0 {
+	// So do those of a column that was converted.
+	if places := layout.Of(t); t.TimeUnit == 0 && len(t.Columns[t.Time].Conversions) == 0 {
 		first, last := unixMicros(t, places.Micros(a.first)), unixMicros(t, places.Micros(a.last))
 		if a.last > math.MaxInt64-vector.EpochUnixMicro || times.Hi == nil {
 			last = math.MaxInt64
@@ -161,7 +191,7 @@ func (a *archiveScan) Close() error {
 	if a.memory != nil {
 		a.memory.Close()
 	}
-	*a = archiveScan{service: a.service, node: a.node}
+	*a = archiveScan{service: a.service, node: a.node, tx: a.tx}
 	return nil
 }
 
@@ -213,24 +243,75 @@ func (r *fileReader) openFile() (err error) {
 	// Within one table, the IDs follow a column through renames, and keep a dropped column from lending its values
 	// to a later one of that name, which may have other privileges. A predecessor's IDs mean nothing here.
 	isOwn := description.Origin == r.folder.origin(t)
-	find := func(ordinal int) parquetfile.Wanted {
+	find := func(ordinal int) (w parquetfile.Wanted, err error) {
 		c := &t.Columns[ordinal]
+		w = parquetfile.Wanted{Column: -1, Type: c.Type.Base()}
 		for i, stored := range r.in.Columns() {
 			if isOwn && r.in.FieldID(i) == int(c.ID) || !isOwn && stored.Name == c.Name {
-				return parquetfile.Wanted{Column: i, Type: c.Type.Base()}
+				w.Column = i
+				w.Convert, err = converter(stored.Type, description.Conversions[i], c, r.q.Values.Zones)
+				break
 			}
 		}
-		return parquetfile.Wanted{Column: -1, Type: c.Type.Base()}
+		return w, err
 	}
-	r.wanted, r.time, r.nextGroup, r.buffered = r.wanted[:0], find(t.Time), 0, min(int64(buffer*columns), r.file.Bytes)
+	r.wanted, r.nextGroup, r.buffered = r.wanted[:0], 0, min(int64(buffer*columns), r.file.Bytes)
+	if r.time, err = find(t.Time); err != nil {
+		r.time.Column = -1 // its bounds say nothing, and the statement may not want its values
+	}
 	for _, ordinal := range r.node.Columns {
+		w, err := find(ordinal)
 		// A wrong guess would lose a column's history, or show values that a privilege or a policy hides.
 		if !isOwn && !r.isMatchedByName(ordinal) {
-			return fmt.Errorf("column \"%s\" %w", t.Columns[ordinal].Name, errRenamed)
+			err = errRenamed
 		}
-		r.wanted = append(r.wanted, find(ordinal))
+		if err != nil {
+			return fmt.Errorf("column \"%s\" %w", t.Columns[ordinal].Name, err)
+		}
+		r.wanted = append(r.wanted, w)
 	}
 	return nil
+}
+
+// converter returns the function that repeats the conversions of c which a file has missed, or nil if there are none.
+// stored is the type in the file, and done has the conversions from before it was written.
+func converter(stored string, done []schema.Conversion, c *schema.Column, zones *value.Zones) (func(string) (vector.Datum, error), error) {
+	if len(done) > len(c.Conversions) || !slices.Equal(done, c.Conversions[:len(done)]) {
+		return nil, errConverted
+	}
+	to, missed, settings := c.Type.Base(), c.Conversions[len(done):], value.Default()
+	instant := types.Of(types.Timestamptz)
+	wasTime := stored == "date" || strings.HasPrefix(stored, "timestamp")
+	wasInstant := wasTime && strings.HasSuffix(stored, "with time zone")
+	switch {
+	case len(missed) == 0:
+		if wasTime && wasInstant != (to.ID == types.Timestamptz) { // an earlier release has not recorded the zone
+			return nil, errConverted
+		}
+		return nil, nil
+	case len(missed) == 1 && missed[0].Zone != "":
+		var isKnown bool
+		if settings.Zone, isKnown = zones.Load(missed[0].Zone); !isKnown {
+			return nil, errConverted
+		}
+	case slices.ContainsFunc(missed, func(v schema.Conversion) bool { return v.From == v.To }):
+		return nil, errConverted
+	}
+	return func(text string) (vector.Datum, error) {
+		if wasInstant { // the file has it in UTC
+			d, err := value.Parse(instant, text, settings)
+			if err != nil {
+				return d, err
+			}
+			text = value.Text(instant, d, settings)
+		}
+		for _, renaming := range missed {
+			if text == renaming.From {
+				text = renaming.To
+			}
+		}
+		return value.Parse(to, text, settings)
+	}, nil
 }
 
 // isMatchedByName reports whether the name of a column can be trusted in the current file, which a predecessor has written.
@@ -296,9 +377,9 @@ func (r *fileReader) explain(err error) error {
 		return sqlerr.New(undefinedFile, "archived file %s is missing", name)
 	case r.failure != nil:
 		return errArchive(r.node.Table, r.failure)
-	case errors.Is(err, parquetfile.ErrType), errors.Is(err, errRenamed):
+	case errors.Is(err, parquetfile.ErrType), errors.Is(err, errRenamed), errors.Is(err, errConverted):
 		return sqlerr.New(sqlerr.DatatypeMismatch, "could not read archived file %s: %v", name, err).
-			WithHint("Leave that column or those times out, or use fasti restore, which chooses types that hold all values.")
+			WithHint("Leave that column or those times out, or use fasti restore, which returns the values as they were archived.")
 	}
 	return sqlerr.New(sqlerr.DataCorrupted, "archived file %s is damaged: %v", name, err)
 }

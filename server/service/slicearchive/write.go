@@ -51,7 +51,12 @@ func (w *fileWriter) describe(t *schema.Table) {
 	}
 	d := shelf.Description{
 		Origin: w.folder.origin(t), Snapshot: w.piece.Snapshot,
-		TimeColumn: t.Time, TimeUnit: t.TimeUnit, Options: map[string]string{},
+		TimeColumn: t.Time, TimeUnit: t.TimeUnit, Options: map[string]string{}, Conversions: map[int][]schema.Conversion{},
+	}
+	for i, c := range t.Columns {
+		if len(c.Conversions) > 0 {
+			d.Conversions[i] = c.Conversions
+		}
 	}
 	if t.Columns[t.Time].Type.ID == types.Date {
 		d.TimeUnit = (24 * time.Hour).Microseconds()

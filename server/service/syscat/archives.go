@@ -2,10 +2,13 @@ package syscat
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/server/service/slicearchive/shelf"
 )
 
@@ -78,4 +81,21 @@ func archivedTime(us int64) vector.Datum {
 		return vector.IntDatum(us)
 	}
 	return vector.IntDatum(us - vector.EpochUnixMicro)
+}
+
+// readsArchive reports whether a view calls read_parquet, itself or through what it depends on and is not in seen.
+func (r *Reader) readsArchive(id schema.ObjectID, seen map[schema.ObjectID]bool) bool {
+	o := r.view.ObjectByID(id)
+	if t := r.view.TableByID(schema.TableID(id)); t != nil && t.Materialized != nil {
+		o = bind.AsView(t)
+	}
+	if o == nil || seen[id] {
+		return false
+	}
+	if seen[id] = true; o.View != nil {
+		if uses, err := (bind.Analyzer{Options: r.storedOptions()}).Analyze(stored.OfView(o)); err == nil && uses.ReadsArchive {
+			return true
+		}
+	}
+	return slices.ContainsFunc(o.Depends, func(d schema.Dependency) bool { return r.readsArchive(d.ID, seen) })
 }

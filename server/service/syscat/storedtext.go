@@ -136,7 +136,7 @@ func (r *Reader) withCurrentNames(text string, refs []schema.ViewRef) string {
 			c.Next()
 		}
 		b.WriteString(text[done:c.Pos()])
-		if c.Is(lex.String) { // the sequence of nextval
+		if c.Is(lex.String) { // the sequence of nextval, or the table of read_parquet
 			name := r.relationName(uint32(ref.ID))
 			if o := r.view.ObjectByID(ref.ID); o != nil && c.Ahead(2).Text == "regclass" { // shownCasts shortens it
 				name = quote(o.Namespace) + "." + quote(o.Name)

@@ -94,7 +94,7 @@ type Archives interface {
 	Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, warning string, _ error)
 	Prepare(ctx context.Context, t *schema.Table, shards []schema.ShardID) error
 	TableOf(ctx context.Context, folder string) (schema.TableID, error)
-	Scan(n *physical.ArchiveScan) op.Operator
+	Scan(n *physical.ArchiveScan, tx *txn.Txn) op.Operator
 }
 
 // rows estimates the rows of a table from the last report of the leaders.

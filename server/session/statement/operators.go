@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/session/quota"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -86,7 +87,8 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 // Env returns the surroundings of operators that run in t.
 func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.Tx.foreign.Watch, Triggers: r.Tx.triggers}
-	env.Tables, env.Archives, env.ForcesBuckets = r.Engine, r.Engine.Archives, r.Vars.Values().ForcesBuckets
+	env.Tables, env.ForcesBuckets = r.Engine, r.Vars.Values().ForcesBuckets
+	env.Archives = func(n *physical.ArchiveScan) op.Operator { return r.Engine.Archives.Scan(n, t.Txn) }
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := r.Engine; len(e.Cluster.View().Nodes()) > 1 && r.Vars.Values().Off.Use(optimization.Pushdown) {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}

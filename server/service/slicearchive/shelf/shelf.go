@@ -45,7 +45,7 @@ type Label struct {
 	Table    string `json:"table"`
 }
 
-// Description says what fasti restore needs beyond the columns of a file.
+// Description says what a reader needs beyond the columns of a file.
 type Description struct {
 	// Origin identifies the table. The field IDs of files with one origin identify the same columns.
 	Origin   string           `json:"origin"`
@@ -56,6 +56,8 @@ type Description struct {
 	TimeUnit   int64 `json:"time_unit"`
 	// Options has the table's options slice and time_unit, if it has them.
 	Options map[string]string `json:"options"`
+	// Conversions has those that the values have had, by the positions of their columns.
+	Conversions map[int][]schema.Conversion `json:"conversions,omitempty"`
 }
 
 // FolderOf returns the folder for a table.
@@ -79,6 +81,11 @@ func FolderOf(database, namespace, table string) string {
 	}
 	return folder
 }
+
+var folderName = regexp.MustCompile(`^[\w-]+\.[\w-]+[\w.-]*$`)
+
+// IsFolder reports whether a name has the form of a result of FolderOf, and so cannot lead out of a place.
+func IsFolder(name string) bool { return folderName.MatchString(name) }
 
 // ReadLabel returns the label of a folder. The error is fs.ErrNotExist if it has none.
 func ReadLabel(ctx context.Context, p place.Place, folder string) (l Label, _ error) {

@@ -42,6 +42,7 @@ func archiveSlices(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, err
 	if warning != "" {
 		r.Notice(statement.Warning(sqlerr.Warning, warning))
 	}
+	c.Folder = folder
 	_, err = r.RunCall(q, c)
 	return [][]vector.Datum{{vector.StringDatum(folder)}}, err
 }
