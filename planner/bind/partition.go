@@ -97,6 +97,9 @@ func (p *Partitions) Derived(t *schema.Table) (list []expr.Expr, err error) {
 // ownChecks binds the CHECK constraints of t, in PostgreSQL's order: by name.
 func (p *Partitions) ownChecks(t *schema.Table) (list []physical.Check, err error) {
 	for _, k := range t.Checks {
+		if k.IsNotNull { // the writer tests it with the other NOT NULL constraints
+			continue
+		}
 		key := columnsKey(t) + k.Text
 		if p.checks[key] == nil {
 			if p.checks[key], err = p.b.StoredCheck(t, &k); err != nil {

@@ -283,14 +283,7 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		if err != nil {
 			return err
 		}
-		if a.To != "" && (HasConstraint(t, a.To) || slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.NotNullName == a.To && c.Name != a.Name })) {
-			return constraintTaken(t, a.To)
-		}
-		if nameNotNull(&t.Columns[i], a.To); t.Columns[i].NotNull {
-			return nil
-		}
-		t.Columns[i].NotNull = true
-		b.altered.noNulls(i)
+		return b.setNotNull(t, i, a.To)
 	case "DROP NOT NULL":
 		i, err := column()
 		switch {
@@ -302,6 +295,7 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			return sqlerr.New(sqlerr.SyntaxError, "column \"%s\" of relation \"%s\" is an identity column", a.Name, t.Name)
 		}
 		t.Columns[i].NotNull, t.Columns[i].NotNullName = false, ""
+		dropUnvalidatedNotNull(t, t.Columns[i].ID)
 	case "ADD IDENTITY", "SET IDENTITY", "DROP IDENTITY", "DROP EXPRESSION":
 		i, err := column()
 		if err != nil {
@@ -415,6 +409,8 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 		return err
 	}
 	switch k.Kind {
+	case "NOT NULL":
+		return b.addUnvalidatedNotNull(t, k)
 	case "CHECK":
 		e, err := b.addCheck(t, k)
 		if err != nil {
@@ -641,9 +637,7 @@ func (b *binder) renameConstraint(t *schema.Table, a *ast.AlterAction) error {
 		}
 	}
 	if i := notNullNamed(t, a.Name, true); name == nil && i >= 0 {
-		t.Columns[i].NotNullName = ""
-		nameNotNull(&t.Columns[i], a.To)
-		return nil
+		name = &t.Columns[i].NotNullName
 	}
 	if name == nil {
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", a.Name, t.Name)

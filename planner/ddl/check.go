@@ -52,6 +52,7 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 func HasConstraint(t *schema.Table, name string) bool {
 	return len(t.PrimaryKey()) > 0 && t.KeyName == name ||
 		slices.ContainsFunc(t.Checks, func(c schema.Check) bool { return c.Name == name }) ||
+		slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.NotNullName == name && name != "" }) ||
 		slices.ContainsFunc(t.Triggers, func(g schema.Trigger) bool { return g.Constraint && g.Name == name }) ||
 		slices.ContainsFunc(t.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == name }) ||
 		slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.Constraint && x.Name == name })

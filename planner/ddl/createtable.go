@@ -327,8 +327,9 @@ func (b *binder) columnDef(t *schema.Table, d ast.ColumnDef) (_ schema.Column, e
 			return c, sqlerr.New(sqlerr.DatatypeMismatch, "collations are not supported by type %s", c.Type.Plain()).At(d.Collation.Pos)
 		}
 	}
-	c.NotNull = d.NotNull
-	nameNotNull(&c, d.NotNullName)
+	if c.NotNull, c.NotNullName = d.NotNull, d.NotNullName; c.NotNullName != "" && HasConstraint(t, c.NotNullName) {
+		return c, constraintTaken(t, c.NotNullName)
+	}
 	for _, k := range d.Constraints {
 		switch k.Kind {
 		case "PRIMARY KEY", "UNIQUE", "CHECK", "FOREIGN KEY", "GENERATED", "IDENTITY":

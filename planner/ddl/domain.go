@@ -29,7 +29,7 @@ func (b *binder) defineDomain(o *schema.Object, d *ast.ColumnDef) error {
 		base := b.View().ObjectByID(schema.ObjectID(value.Type.Domain.OID)).Domain.Value
 		value.Default, value.Depends = base.Default, slices.Clone(base.Depends)
 	}
-	value.NotNull = d.NotNull
+	value.NotNull, value.NotNullName = d.NotNull, d.NotNullName
 	o.Domain = &schema.Domain{Value: value}
 	if d.Default != nil {
 		if err := b.setDomainDefault(o, d.Default); err != nil {
@@ -98,11 +98,35 @@ func (b *binder) domainCheck(o *schema.Object, name string) (int, error) {
 	return i, nil
 }
 
+// DomainNotNullName is NotNullName for a domain.
+func DomainNotNullName(o *schema.Object) string {
+	t := bind.DomainTable(o)
+	return cmp.Or(o.Domain.Value.NotNullName, freeName(objectName(o.Name, "not_null"), func(name string) bool { return HasConstraint(t, name) }))
+}
+
+func nameDomainNotNull(o *schema.Object, name string) error {
+	if HasConstraint(bind.DomainTable(o), name) {
+		return sqlerr.New(sqlerr.DuplicateObject, "constraint \"%s\" for domain \"%s\" already exists", name, o.Name)
+	}
+	o.Domain.Value.NotNullName = name
+	return nil
+}
+
 // alterDomain applies an action of ALTER DOMAIN to o, the copy that the change stores.
 func (b *binder) alterDomain(c *bound.Change, st *bound.Statement, o *schema.Object, a *ast.AlterAction) error {
 	defer noteDomainDepends(o)
 	d := o.Domain
 	const violated = "values that violate the new constraint"
+	if d.Value.NotNull && a.Name == DomainNotNullName(o) {
+		switch a.Kind {
+		case "DROP CONSTRAINT":
+			a = &ast.AlterAction{Kind: "DROP NOT NULL"}
+		case "RENAME CONSTRAINT":
+			return nameDomainNotNull(o, a.To)
+		default:
+			return sqlerr.New(sqlerr.WrongObjectType, "constraint \"%s\" of domain \"%s\" is not a check constraint", a.Name, o.Name)
+		}
+	}
 	switch a.Kind {
 	case "SET DEFAULT":
 		return b.setDomainDefault(o, a.Expr)
@@ -110,11 +134,14 @@ func (b *binder) alterDomain(c *bound.Change, st *bound.Statement, o *schema.Obj
 		d.Value.Default, d.Value.Depends = "", nil
 		return nil
 	case "DROP NOT NULL":
-		d.Value.NotNull = false
+		d.Value.NotNull, d.Value.NotNullName = false, ""
 		return nil
 	case "SET NOT NULL":
 		if d.Value.NotNull {
 			return nil
+		}
+		if err := nameDomainNotNull(o, a.To); err != nil {
+			return err
 		}
 		d.Value.NotNull = true
 		return b.validateDomain(c, o, expr.IsNull{X: expr.Column{T: d.Value.Type}, Not: true}, sqlerr.NotNullViolation, "null values")
@@ -134,7 +161,7 @@ func (b *binder) alterDomain(c *bound.Change, st *bound.Statement, o *schema.Obj
 	case a.Kind == "DROP CONSTRAINT":
 		d.Checks = slices.Delete(d.Checks, i, i+1)
 	case a.Kind == "RENAME CONSTRAINT":
-		if _, err := b.domainCheck(o, a.To); err == nil {
+		if HasConstraint(bind.DomainTable(o), a.To) {
 			return sqlerr.New(sqlerr.DuplicateObject, "constraint \"%s\" for domain %s already exists", a.To, o.Name)
 		}
 		d.Checks[i].Name = a.To

@@ -159,6 +159,10 @@ func likeChecks(t, src *schema.Table, include ast.LikeOptions) error {
 		if isTimeConstraint(k) {
 			continue // a copy of a hypertable is a plain table
 		}
+		if k.IsNotNull { // the new table has no rows
+			t.Columns[t.Column(src.Columns[src.ColumnByID(k.Columns[0])].Name)].NotNull = true
+			continue
+		}
 		if HasConstraint(t, k.Name) {
 			return constraintTaken(t, k.Name)
 		}

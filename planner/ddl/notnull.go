@@ -1,9 +1,12 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
@@ -13,26 +16,64 @@ func NotNullName(t *schema.Table, c *schema.Column) string {
 	if c.NotNullName != "" {
 		return c.NotNullName
 	}
-	return freeName(relationName(t.Name, c.Name, "not_null"), func(name string) bool {
-		return HasConstraint(t, name) || slices.ContainsFunc(t.Columns, func(other schema.Column) bool { return other.NotNullName == name })
-	})
+	if k := t.UnvalidatedNotNull(c.ID); k != nil && !c.NotNull {
+		return k.Name
+	}
+	return freeName(relationName(t.Name, c.Name, "not_null"), func(name string) bool { return HasConstraint(t, name) })
 }
 
-// nameNotNull gives the NOT NULL of a column a name, unless it has one.
-func nameNotNull(c *schema.Column, name string) {
-	if c.NotNullName == "" {
-		c.NotNullName = name
+// setNotNull makes column i NOT NULL, which validates and replaces a NOT NULL that is NOT VALID. The
+// constraint gets a name unless it has one.
+func (b *binder) setNotNull(t *schema.Table, i int, name string) error {
+	col := &t.Columns[i]
+	if k := t.UnvalidatedNotNull(col.ID); k != nil {
+		name = k.Name
+		dropUnvalidatedNotNull(t, col.ID)
 	}
+	if name != "" && name != col.NotNullName && HasConstraint(t, name) {
+		return constraintTaken(t, name)
+	}
+	if col.NotNullName = cmp.Or(col.NotNullName, name); !col.NotNull {
+		col.NotNull = true
+		b.altered.noNulls(i)
+	}
+	return nil
+}
+
+func dropUnvalidatedNotNull(t *schema.Table, id schema.ColumnID) {
+	t.Checks = slices.DeleteFunc(t.Checks, func(k schema.Check) bool { return k.IsNotNull && slices.Contains(k.Columns, id) })
+}
+
+// addUnvalidatedNotNull adds NOT NULL … NOT VALID. Plans rely on a column's NotNull, so it is stored with the checks.
+func (b *binder) addUnvalidatedNotNull(t *schema.Table, k ast.Constraint) error {
+	i := t.Column(k.Cols[0])
+	if i < 0 {
+		return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", k.Cols[0], t.Name)
+	}
+	col := &t.Columns[i]
+	name := NotNullName(t, col)
+	if col.NotNull || t.UnvalidatedNotNull(col.ID) != nil {
+		if k.Name == "" || k.Name == name {
+			return nil
+		}
+		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "cannot create not-null constraint \"%s\" on column \"%s\" of table \"%s\"", k.Name, col.Name, t.Name).
+			WithDetail("A not-null constraint named \"%s\" already exists for this column.", name)
+	}
+	k.Name, k.Expr = cmp.Or(k.Name, name), &ast.IsTest{X: &ast.ColumnRef{Parts: k.Cols}, What: "NULL", Not: true}
+	if _, err := b.addCheck(t, k); err != nil {
+		return err
+	}
+	added := &t.Checks[len(t.Checks)-1]
+	added.NotValid, added.IsNotNull = true, true
+	return b.RequireLevel(cluster.LevelUnvalidatedNotNull, "NOT NULL with NOT VALID")
 }
 
 // notNullNamed returns the column whose NOT NULL has a name, or -1. Only with orDefault does
 // it find a constraint that was given no name.
 func notNullNamed(t *schema.Table, name string, orDefault bool) int {
-	if HasConstraint(t, name) {
-		return -1
-	}
 	return slices.IndexFunc(t.Columns, func(c schema.Column) bool {
-		return c.NotNull && (c.NotNullName == name || orDefault && name == NotNullName(t, &c))
+		k := t.UnvalidatedNotNull(c.ID)
+		return k != nil && k.Name == name && !c.NotNull || c.NotNull && (c.NotNullName == name || orDefault && name == NotNullName(t, &c))
 	})
 }
 

@@ -37,3 +37,8 @@ GRANT pg_maintain TO janitor WITH INHERIT FALSE;
 CREATE TABLE summarized (c candlestick, s stateagg, h heartbeatagg, d hyperloglog, l timevector_tstz_f64, u uddsketch);
 INSERT INTO summarized SELECT candlestick_agg(t, v, v), state_agg(t, v), heartbeat_agg(t, '2025-01-01Z', '1 day', '1 minute'), hyperloglog(64, v), lttb(t, v, 3), percentile_agg(v)
 	FROM (VALUES (timestamptz '2025-01-01 01:00Z', 1), ('2025-01-01 02:00Z', 2)) points (t, v);
+CREATE AGGREGATE later_mean(float8) (SFUNC = float8_accum, STYPE = float8[], FINALFUNC = float8_avg, INITCOND = '{0,0,0}');
+CREATE DOMAIN later_given AS int CONSTRAINT there NOT NULL;
+CREATE TABLE later_nulls (a int);
+INSERT INTO later_nulls VALUES (NULL);
+ALTER TABLE later_nulls ADD CONSTRAINT later_known NOT NULL a NOT VALID;

@@ -96,7 +96,7 @@ func Shown(err error) (*schema.Table, []schema.ColumnID) {
 }
 
 func notNull(t *schema.Table, c int) bool {
-	if t.Columns[c].NotNull {
+	if t.Columns[c].NotNull || t.UnvalidatedNotNull(t.Columns[c].ID) != nil {
 		return true
 	}
 	for _, k := range t.Key {

@@ -59,7 +59,8 @@ func (r *Reader) constraintText(w row, pretty bool) string {
 		b.WriteString("TRIGGER")
 	case 'c', 'n':
 		if w.text("conbin") == "" { // see notNullKind
-			return "NOT NULL " + quoteAll(r.columnNames(table, w.numbers("conkey")))
+			b.WriteString(strings.TrimSpace("NOT NULL " + quoteAll(r.columnNames(table, w.numbers("conkey")))))
+			break
 		}
 		cond := laidOut(r.shown(w.text("conbin")), pretty)
 		if w.oid("contypid") != 0 {

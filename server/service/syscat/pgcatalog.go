@@ -245,12 +245,17 @@ func (r *Reader) classRows(e *emitter) error {
 			options:  earlyKeys.Options(t), rows: r.sampledRows(t), security: t.RowSecurity, identity: t.Feed.Identity,
 		}
 		for i := range t.Columns {
-			if r.notNullKind(t, &t.Columns[i]) == "c" {
+			if r.notNullKind(&t.Columns[i]) == "c" && t.Materialized == nil {
 				c.checks++
+			}
+			if r.showsUnvalidatedNotNull(t, &t.Columns[i]) {
+				c.checks--
 			}
 		}
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil
+			// The dump's REFRESH would fail, because the restored table has not claimed its archive yet.
+			c.empty = c.empty || r.dump == DumpReads && r.readsArchive(schema.ObjectID(t.ID), map[schema.ObjectID]bool{})
 		}
 		r.describePartition(&c, t)
 		r.addClass(e, c)
@@ -304,7 +309,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {
 		for _, c := range t.Columns {
 			d := column{
-				number: int(c.ID), name: c.Name, typ: c.Type, notNull: c.NotNull, hasDefault: defaultText(r, &c) != "",
+				number: int(c.ID), name: c.Name, typ: c.Type, notNull: c.NotNull || r.showsUnvalidatedNotNull(t, &c), hasDefault: defaultText(r, &c) != "",
 				identity: [...]string{"", "a", "d"}[c.Identity], acl: c.ACL, collation: c.Collation,
 			}
 			if t.PartitionOf != nil {
@@ -424,7 +429,11 @@ func (r *Reader) constraintRows(e *emitter) error {
 			for _, id := range c.Columns {
 				columns = append(columns, int(id))
 			}
-			e.add(derived(tableOID(t), partConstraint, i+1), c.Name, ns, "c", !c.NotValid, tableOID(t), 0, " ", " ", " ", partition.CheckNamed(r.view.Parent(t), c.Name) == nil, false, columns, c.Text,
+			kind := "c"
+			if c.IsNotNull && r.version >= 18 {
+				kind = "n"
+			}
+			e.add(derived(tableOID(t), partConstraint, i+1), c.Name, ns, kind, !c.NotValid, tableOID(t), 0, " ", " ", " ", partition.CheckNamed(r.view.Parent(t), c.Name) == nil, false, columns, valueIf(!c.IsNotNull, c.Text),
 				false, false, 0, nil, nil, nil, nil, nil, 0, true)
 		}
 		for i := range t.Indexes {
@@ -440,13 +449,19 @@ func (r *Reader) constraintRows(e *emitter) error {
 			r.foreignKeyRow(e, t, &t.ForeignKeys[i])
 		}
 		for _, c := range t.Columns {
-			if kind := r.notNullKind(t, &c); kind != "" {
+			if kind := r.notNullKind(&c); kind != "" && t.Materialized == nil {
 				e.add(derived(tableOID(t), partLabel, int(c.ID)), ddl.NotNullName(t, &c), ns, kind, true, tableOID(t), 0, " ", " ", " ", true, false, []int{int(c.ID)}, nil,
 					false, false, 0, nil, nil, nil, nil, nil, 0, true)
 			}
 		}
 	}
 	r.addTriggerConstraints(e)
+	for _, o := range r.view.Objects(schema.TypeObject) {
+		if o.Domain != nil && r.notNullKind(&o.Domain.Value) != "" {
+			e.add(derived(uint32(o.ID), partConstraint, 0), ddl.DomainNotNullName(o), r.namespaceOID(o.Namespace), r.notNullKind(&o.Domain.Value), true, 0, 0, " ", " ", " ", true, false, nil, nil,
+				false, false, 0, nil, nil, nil, nil, nil, uint32(o.ID), true)
+		}
+	}
 	r.eachDomainCheck(func(o *schema.Object, oid uint32, k *schema.Check) {
 		e.add(oid, k.Name, r.namespaceOID(o.Namespace), "c", !k.NotValid, 0, 0, " ", " ", " ", true, false, nil, k.Text,
 			false, false, 0, nil, nil, nil, nil, nil, uint32(o.ID), true)
@@ -457,15 +472,21 @@ func (r *Reader) constraintRows(e *emitter) error {
 // notNullKind returns the contype of a column's NOT NULL, or "" if pg_constraint has no row for it. Tools that are
 // told a version before 18 expect none. But pg_dump would then lose a name that was given, so it sees that constraint
 // as a check, whose definition it copies.
-func (r *Reader) notNullKind(t *schema.Table, c *schema.Column) string {
+func (r *Reader) notNullKind(c *schema.Column) string {
 	switch {
-	case !c.NotNull || t.Materialized != nil:
+	case !c.NotNull:
 	case r.version >= 18:
 		return "n"
 	case r.dump == DumpReads && c.NotNullName != "":
 		return "c"
 	}
 	return ""
+}
+
+// showsUnvalidatedNotNull reports whether a column has a NOT NULL that is NOT VALID, and the client knows such
+// constraints. The others see a check, because they would take the column for free of NULLs.
+func (r *Reader) showsUnvalidatedNotNull(t *schema.Table, c *schema.Column) bool {
+	return r.version >= 18 && t.UnvalidatedNotNull(c.ID) != nil
 }
 
 func foreignKeyOID(t *schema.Table, k *schema.ForeignKey) uint32 {

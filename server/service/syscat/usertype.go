@@ -35,7 +35,7 @@ func (r *Reader) userTypeRows(e *emitter) {
 			}
 			e.add(id, o.Name, ns, owner(o.Owner), f.length, f.byValue, "d", f.category, true, ",", 0, 0, 0, array,
 				oidDomainIn, f.output, oidDomainRecv, f.send, 0, f.align, f.storage, mod, r.acl(o.ACL),
-				v.NotNull, v.Type.OID(), f.dims, collation, def, shownDefault)
+				v.NotNull && r.notNullKind(&v) != "c", v.Type.OID(), f.dims, collation, def, shownDefault)
 		}
 		r.arrayType(e, array, id, "_"+o.Name, ns, owner(o.Owner), align, collation)
 	}

@@ -38,8 +38,8 @@ func (p *parser) alterRelation(pos int, kind string) ast.Stmt {
 				p.form = keywords(p.Toks[at:])
 				return nil
 			}
-			if a.Constraint != nil && a.Constraint.Kind == "NOT NULL" {
-				a = addNotNull(a, s.Name.Parts[len(s.Name.Parts)-1])
+			if a.Constraint != nil && a.Constraint.Kind == "NOT NULL" && !a.Constraint.NotValid {
+				a = ast.AlterAction{Pos: a.Pos, Kind: "SET NOT NULL", Name: a.Constraint.Cols[0], To: a.Constraint.Name}
 			}
 			s.Actions = append(s.Actions, a)
 			if !p.Accept(lex.Comma) {

@@ -452,16 +452,3 @@ func (p *parser) applyNotNulls(t *table) {
 		return true
 	})
 }
-
-// addNotNull completes ALTER TABLE ADD [CONSTRAINT name] NOT NULL column. A column's NOT NULL is always
-// valid, so a constraint that is NOT VALID becomes a CHECK, which can be validated later.
-func addNotNull(a ast.AlterAction, table string) ast.AlterAction {
-	k := a.Constraint
-	if !k.NotValid {
-		return ast.AlterAction{Pos: a.Pos, Kind: "SET NOT NULL", Name: k.Cols[0], To: k.Name}
-	}
-	at := ast.Node{Pos: k.Pos}
-	k.Kind, k.Name = "CHECK", cmp.Or(k.Name, table+"_"+k.Cols[0]+"_not_null")
-	k.Expr, k.Cols = &ast.IsTest{Node: at, X: &ast.ColumnRef{Node: at, Parts: k.Cols}, What: "NULL", Not: true}, nil
-	return a
-}

@@ -49,8 +49,9 @@ func (p *parser) alterDomain(pos int) ast.Stmt {
 	case p.AcceptWord(lex.KwAdd, lex.KwNot, lex.KwNull):
 		a.Kind = "SET NOT NULL"
 	case p.IsWord(lex.KwAdd) && p.WordAhead(1, lex.KwConstraint) && p.WordAhead(3, lex.KwNot):
-		p.later(sqlerr.NotSupported("a named NOT NULL constraint in ALTER DOMAIN").WithHint("Use SET NOT NULL.").At(a.Pos))
-		p.some()
+		p.ExpectWord(lex.KwAdd, lex.KwConstraint)
+		a.Kind, a.To = "SET NOT NULL", p.ColID()
+		p.ExpectWord(lex.KwNot, lex.KwNull)
 	case p.AcceptWord(lex.KwAdd):
 		k := p.tableConstraint(&table{CreateTable: &ast.CreateTable{Name: s.Name}, alter: true})
 		a.Kind, a.Constraint = "ADD CONSTRAINT", &k
