@@ -24,9 +24,8 @@ import (
 // Direct is a session whose client is code in this process. Rows pass in both directions as
 // batches, without being encoded. Privileges, triggers and limits apply as for any client.
 type Direct struct {
-	s       *Session
-	w       *pgwire.Writer
-	sharing statement.PlanSharing
+	s *Session
+	w *pgwire.Writer
 }
 
 // RunDirect calls use with a new session of server, which must serve an Engine. A transaction that
@@ -80,12 +79,6 @@ func (d *Direct) ExceedQuotas(isExempt func(*schema.Table) bool) { d.s.runner.Is
 
 // SetWorkers sets how many goroutines each later statement may use on a node. 0 restores the default.
 func (d *Direct) SetWorkers(n int) { d.s.runner.SetWorkers(n) }
-
-// PlanPool holds the plans that Direct sessions of one Engine pass on to each other.
-type PlanPool = statement.PlanPool
-
-// SharePlans makes Rows, Scan and Copy take their plans from a pool, and leave them there.
-func (d *Direct) SharePlans(pool *PlanPool) { d.sharing = d.s.runner.Plans.Share(pool) }
 
 // Exec runs a query string of one or more statements, and discards their results.
 func (d *Direct) Exec(ctx context.Context, text string) error {
@@ -200,28 +193,24 @@ func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns
 
 // run executes one statement, with body in the place of Session.dispatch.
 func (d *Direct) run(ctx context.Context, text string, params []vector.Datum, body func(context.Context, *portal) error) error {
-	st, err := d.takeStatement(text)
+	st, err := d.parse(text)
 	if err == nil {
 		err = d.s.execute(ctx, &portal{statement: st, params: params, direct: body}, 0, true, d.w)
 	}
 	if err != nil {
 		err = d.s.runner.Fail(err, text)
 	}
-	if err = d.sync(ctx, err); err == nil {
-		d.sharing.Release(st)
-	}
-	return err
+	return d.sync(ctx, err)
 }
 
-func (d *Direct) takeStatement(text string) (*statement.Statement, error) {
-	if st := d.sharing.Take(text); st != nil {
-		return st, nil
-	}
+// parse returns the statement of a text. An HTTP request has its own session, and runs a few short statements that
+// take longer to plan than to run. So it shares their plans with later requests.
+func (d *Direct) parse(text string) (*statement.Statement, error) {
 	list, err := parse.Parse(text, d.s.runner.ParseOptions())
 	if err != nil {
 		return nil, err
 	}
-	return &statement.Statement{Text: text, AST: list[0].AST, Described: describeForStats(&list[0])}, nil
+	return &statement.Statement{Text: text, IsLasting: true, AST: list[0].AST, Described: describeForStats(&list[0])}, nil
 }
 
 // sync ends an implicit transaction after a statement with the given result.

@@ -94,8 +94,7 @@ func (d *Direct) ScanUnchecked(ctx context.Context, t *schema.Table, text string
 		}
 		return statement.Opening{Params: params}, nil
 	}
-	// The comment keeps the plan apart from that of the same query with checks, in the pool of plans.
-	return d.run(ctx, text+" /* unchecked */", params, func(ctx context.Context, p *portal) error {
+	return d.run(ctx, text, params, func(ctx context.Context, p *portal) error {
 		flattener := takeFlattener()
 		defer spareFlatteners.Put(flattener)
 		return d.s.runner.RunUnchecked(ctx, p.statement, statement.Sink{Accept: accept, Drain: func(e *statement.Execution) error {

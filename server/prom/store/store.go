@@ -53,7 +53,6 @@ type Login struct {
 type Store struct {
 	opts  Options
 	cache cache
-	plans session.PlanPool
 	seed  maphash.Seed
 
 	index     *seriesindex.Index
@@ -140,10 +139,7 @@ func (l Login) startup(writes bool) pgwire.Startup {
 
 // run calls use in a new session.
 func (s *Store) run(ctx context.Context, startup pgwire.Startup, use func(context.Context, *session.Direct) error) error {
-	return session.RunDirect(ctx, s.opts.Server, startup, func(ctx context.Context, conn *session.Direct) error {
-		conn.SharePlans(&s.plans)
-		return use(ctx, conn)
-	})
+	return session.RunDirect(ctx, s.opts.Server, startup, use)
 }
 
 // asOwner calls use in a session of the role that owns the tables.

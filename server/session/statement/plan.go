@@ -77,8 +77,6 @@ type Statement struct {
 	IsLasting bool
 	// repeated is nil unless the session keeps the text of an unnamed statement.
 	repeated *repeatedText
-	// pooled, unless nil, has the operators of LastPlan while the statement is in a PlanPool.
-	pooled *operators
 }
 
 // Plan is what the planner made of a statement, and when.

@@ -106,7 +106,7 @@ type settingsFingerprint struct {
 func (ps *Plans) sharedKeyOf(st *Statement, key planKey) (_ sharedKey, ok bool) {
 	r := ps.runner
 	// Only for these statements is the text known to be the source of the tree.
-	hasSource := st.End != 0 || st.IsSQL || st.Kind == quota.Function || st.Kind == quota.Dynamic || st.Kind == quota.Internal
+	hasSource := st.End != 0 || st.IsLasting || st.Kind == quota.Function || st.Kind == quota.Dynamic || st.Kind == quota.Internal
 	if !hasSource || !key.settings.Off.Allows(optimization.SharedPlans) || len(st.Text) > maxSharedText || st.Variables.Relations != nil ||
 		key.hasTemporary || key.samples != nil || key.indexesAt != 0 ||
 		key.catalog.OfDescriptors() != r.Engine.Catalog.View().Stamp().OfDescriptors() {
