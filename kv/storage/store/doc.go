@@ -40,15 +40,17 @@
 //
 //   - Changes of segments: 5.6 with the default cache. Sum 500,000 packed rows, of which 1 % have
 //     been updated.
+//   - Key summaries: 6 with a cache of 512 MiB. Find one of 100,000 rows in 278 slices by
+//     its random ID.
 //   - Written rows: 4.9 with a cache of 512 MiB. Update one of 200,000 joined rows, and read the
 //     continuous aggregate.
 //   - Gaps: 2.7 with a cache of 32 MiB. The cycle, with 200,000 messages in one bucket.
-//   - Gaps of tombstones (mvcc/deleted.go): 1.17 with a cache of 32 MiB. The cycle, with a gc_ttl
-//     that keeps 150,000 deleted messages.
+//   - Gaps of tombstones (mvcc/deleted.go): 4.7 with a cache of 16 MiB. After a restart, read the first
+//     message of a queue whose gc_ttl keeps 100,000 deleted ones.
 //   - Sorted rows: 2.6 with the default cache. Insert a row for each of 100 series, and read the last
 //     hour of one.
 //   - Greatest keys: 2.6 with a cache of 512 MiB. Insert 1,000 rows with the key (host, time).
-//   - A shard's greatest key (top in rowstore): 1.2 with a cache of 128 MiB. Insert 10,000 rows with
+//   - A shard's greatest key (top in rowstore): 1.3 with a cache of 512 MiB. Insert 10,000 rows with
 //     the key (time, host name).
 //   - Last values of index entries (directory/tails.go): 1.9 with a cache of 1 GiB. Lease the 10
 //     due rows in a range of 3,000 keys.
@@ -61,8 +63,6 @@
 //   - Log entries: 1.3 with a cache of 512 MiB. Insert one row.
 //   - Found versions (directory/found.go): 1.3 with a cache of 32 MiB. The cycle, with 400,000
 //     messages.
-//   - Key summaries: 1.17 with the default cache. Find one of 200,000 rows in 23 days of slices by
-//     its ID alone.
 //   - Consumed entries of lists (packedindex/consumed.go): 9 with a cache of 1 GiB. The cycle, with
 //     200,000 packed messages that are sliced by due time.
 package store
