@@ -61,21 +61,33 @@ func (w *weight) push(p summary.Point) {
 	w.n, w.beforeLast, w.last = w.n+1, w.last, p
 }
 
-// pushAll is push in local variables, for a weight of at least 3 points. It returns how many points were later
-// than the one before. It stops at a gap that exceeds an int64, because those are slower to convert.
-func (w *weight) pushAll(times []int64, values []float64) (n int) {
-	// Two sums take turns, so that an addition need not wait for the one before.
-	area, other, before, last := w.area, 0.0, w.beforeLast, w.last
-	isLinear, gap := w.kind == summary.Linear, last.Time-before.Time
-	for values = values[:len(times)]; n < len(times) && times[n] > last.Time && gap > 0; n++ {
-		if isLinear {
-			before.Value = (before.Value + last.Value) / 2
+// pushAll is a faster push for a weight of at least 3 points. It takes some leading points, each of which is
+// later than the one before, and returns their number.
+func (w *weight) pushAll(times []int64, values []float64) int {
+	// After two ordinary steps, beforeLast and last are among the given points.
+	for i := range 2 {
+		if i == len(times) || times[i] <= w.last.Time {
+			return i
 		}
-		area, other = other, area+float64(before.Value*float64(gap))
-		gap, before, last = times[n]-last.Time, last, summary.Point{Time: times[n], Value: values[n]}
+		w.push(summary.Point{Time: times[i], Value: values[i]})
 	}
-	w.n, w.area, w.beforeLast, w.last = w.n+int64(n), area+other, before, last
-	return n
+	// A step takes two points and has two sums, so that an addition need not wait for the one before.
+	var even, odd float64
+	isLinear, values, i := w.kind == summary.Linear, values[:len(times)], 0
+	for ; i < len(times)-3 && times[i+1] < times[i+2] && times[i+2] < times[i+3]; i += 2 {
+		a, b := values[i], values[i+1]
+		if isLinear {
+			a, b = (a+b)/2, (b+values[i+2])/2
+		}
+		even += float64(a * float64(times[i+1]-times[i]))
+		odd += float64(b * float64(times[i+2]-times[i+1]))
+	}
+	if times[i+1]-times[0] < 0 { // a gap may have exceeded an int64
+		return 2
+	}
+	w.n, w.area = w.n+int64(i), w.area+even+odd
+	w.beforeLast, w.last = summary.Point{Time: times[i], Value: values[i]}, summary.Point{Time: times[i+1], Value: values[i+1]}
+	return i + 2
 }
 
 // withoutMethod takes a constant method out of the arguments, which spares making and comparing a copy for each row.
