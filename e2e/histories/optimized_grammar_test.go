@@ -29,6 +29,11 @@ CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS SELECT time_buc
 CREATE TABLE leases (id int PRIMARY KEY, n int, until timestamptz) WITH (ttl_column = 'until'); CREATE INDEX ON leases (n);
 INSERT INTO leases SELECT g, g % 7, now() + (g % 2 * 2 - 1) * interval '1 year' FROM generate_series(1, 100) g;
 CREATE VIEW shown WITH (security_barrier) AS SELECT * FROM mail WHERE box <> 3;
+CREATE TABLE notes (id int PRIMARY KEY, tags int[]); CREATE INDEX ON notes USING gin (tags);
+INSERT INTO notes SELECT g, ARRAY[g % 7, g % 101] FROM generate_series(1, #8000#) g;
+CREATE TABLE tasks (id int, due timestamptz, PRIMARY KEY (id, due)) WITH (slice = '1 year'); CREATE INDEX ON tasks (due, id);
+INSERT INTO tasks SELECT g, timestamptz '2025-01-01Z' + g * 7919 % 8009 * interval '1 s' FROM generate_series(1, #8000#) g;
+CREATE MATERIALIZED VIEW named WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts) AS day, name, sum(v) FROM meter JOIN hosts h ON h.id = host GROUP BY 1, 2;
 CREATE TABLE seen (id int PRIMARY KEY, n int); CREATE TABLE loaded (id int PRIMARY KEY, n int);
 VACUUM (FULL, ANALYZE);
 {UPDATE cpu SET v = v + 1 WHERE host = 3 AND v = 5|DELETE FROM meter WHERE v = 17|SELECT};
@@ -137,11 +142,24 @@ var workloads = withSeriesWorkloads(map[string][]string{
 	"quick_descriptions":     {`SELECT q FROM jobs WHERE id = $?`},
 	"draft_loads":            {`INSERT INTO loaded SELECT id, due FROM mail`},
 	"key_probes":             {`INSERT INTO mail (id, box, due, job) VALUES (0, 0, 0, {<number>|-1})`},
+
+	"rows":             {`SELECT size FROM parts WHERE mail = <number> AND no = 1`},
+	"greatest_keys":    {`!INSERT INTO meter SELECT host, max(ts) + interval '1 s', <number> FROM meter WHERE host = <number> GROUP BY 1`},
+	"written_rows":     {`!UPDATE hosts SET name = 'h<host>' WHERE id = <number>`, `SELECT * FROM named`},
+	"segment_columns":  {`SELECT v FROM meter WHERE host = <number> AND ts > <moment> ORDER BY ts LIMIT 1`},
+	"segment_changes":  {`!UPDATE cpu SET v = v + 1 WHERE host = <number> AND v = <number> AND <period>`, `SELECT sum(v) FROM cpu`},
+	"key_summaries":    {`SELECT count(*) FROM tasks WHERE id = <number>`, `SELECT count(*) FROM meter WHERE host = <host>`},
+	"sorted_rows":      {`SELECT count(*), sum(v) FROM <series> WHERE host = <host> AND ts > <moment>`},
+	"log_entries":      {`!INSERT INTO seen VALUES (<number>, 1) ON CONFLICT DO NOTHING`},
+	"consumed_entries": {`!DELETE FROM tasks WHERE (id, due) IN (SELECT id, due FROM tasks ORDER BY due, id LIMIT 40)`},
+	"found_versions":   {`!UPDATE notes SET tags = tags WHERE id = <number><number>`},
+	"term_counts":      {`SELECT id FROM notes WHERE tags @> ARRAY[<number>, 5<number>]`},
 })
 
 // unreached says which test compares the optimizations that no statement of this generator can reach.
 var unreached = map[string]string{
 	"direct_inserts": "only senders use it; e2e/ingest compares it with plain inserts",
+	"gaps":           "only a queue that has outgrown the memory has them; the model test of kv/storage/rowstore compares them",
 }
 
 // onlyInClusters lists the optimizations that a single node never needs.

@@ -50,7 +50,7 @@ func TestOptimizations(t *testing.T) {
 		}
 		compare(optimizedTemplates())
 		// A user turns off one optimization, and the others must not rely on it.
-		for _, name := range slices.Sorted(maps.Keys(workloads)) {
+		for _, name := range sessionSwitches() {
 			for _, template := range workloads[name] {
 				d := g.draw(template)
 				require.Equal(t, plain.observe(d, "all"), usual.observe(d, name), "%s\nwith %s off, seed %d", d, name, seed)
@@ -67,6 +67,14 @@ func TestOptimizations(t *testing.T) {
 		}
 	}
 	require.Empty(t, missedBy(t, cluster), "the generator has not reached these optimizations")
+}
+
+// sessionSwitches returns the names of the workloads, except those of caches, which a session cannot turn off.
+func sessionSwitches() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(workloads)), func(name string) bool {
+		_, err := optimization.Parse(name, false)
+		return err != nil
+	})
 }
 
 // optimizedTemplates returns the templates of one round: each workload a few times, and nested statements.
@@ -86,10 +94,10 @@ func missedBy(t *testing.T, cluster *fastitest.Cluster) (missed []string) {
 		answer := ask(t.Context(), conn, "SELECT name FROM fasti.optimizations WHERE uses > 0 OR uses IS NULL")
 		require.NoError(t, conn.Close(t.Context()))
 		require.Empty(t, answer.message)
-		used = append(used, answer.lines...) // only the server of make test counts, and none counts the uses of a cache
+		used = append(used, answer.lines...) // only the server of make test counts
 	}
 	for _, e := range optimization.All() {
-		require.True(t, e.Kind == optimization.Cache || workloads[e.Name] != nil || unreached[e.Name] != "", "%s has no workload", e.Name)
+		require.True(t, workloads[e.Name] != nil || unreached[e.Name] != "", "%s has no workload", e.Name)
 		if !slices.Contains(used, e.Name) && unreached[e.Name] == "" && (*nodeCount > 1 || !slices.Contains(onlyInClusters, e.Name)) {
 			missed = append(missed, e.Name)
 		}
@@ -283,7 +291,7 @@ func TestGainsOfOptimizations(t *testing.T) {
 	}
 	cluster := fastitest.StartNodes(t, make([]fastitest.NodeSpec, *nodeCount)...)
 	s := newSubject(t, cluster.Nodes[*nodeCount-1].DSN(), "gains", optimizedSetup(newOptimizedGenerator(1), 25))
-	for _, name := range slices.Sorted(maps.Keys(workloads)) {
+	for _, name := range sessionSwitches() {
 		t.Run(name, func(t *testing.T) {
 			// spend runs so many statements, or enough for a tenth of a second. Both sides get the same ones.
 			spend := func(off string, statements int) (time.Duration, int) {

@@ -78,7 +78,7 @@ const (
 	DirectInserts
 	KeyProbes
 
-	// Caches belong to a node, and have the names of their budgets in package store.
+	// Caches belong to a node. One that has a budget in package store has its name too.
 
 	RowCache
 	GreatestKeys
@@ -87,6 +87,11 @@ const (
 	SegmentChanges
 	KeySummaries
 	SortedRows
+	LogEntries
+	Gaps
+	ConsumedEntries
+	FoundVersions
+	TermCounts
 
 	count
 )
@@ -161,11 +166,16 @@ var list = [count]Entry{
 	DirectInserts:         {"direct_inserts", Statement, "Inserts the rows of senders without a plan."},
 	KeyProbes:             {"key_probes", Statement, "Checks a foreign key by locking the primary key that it refers to."},
 
-	RowCache:       {"rows", Cache, "Keeps rows that are read by key."},
-	GreatestKeys:   {"greatest_keys", Cache, "Keeps the greatest keys of each series, so that an insert need not look for a duplicate."},
-	WrittenRows:    {"written_rows", Cache, "Keeps the keys of written rows for continuous aggregates over joins."},
-	SegmentColumns: {"segment_columns", Cache, "Keeps decoded columns of packed rows."},
-	SegmentChanges: {"segment_changes", Cache, "Keeps the changes of packed rows."},
-	KeySummaries:   {"key_summaries", Cache, "Keeps summaries of the keys in packed shards."},
-	SortedRows:     {"sorted_rows", Cache, "Keeps the rows of open slices sorted by series."},
+	RowCache:        {"rows", Cache, "Keeps rows that are read by key."},
+	GreatestKeys:    {"greatest_keys", Cache, "Keeps the greatest keys of each series, so that an insert need not look for a duplicate."},
+	WrittenRows:     {"written_rows", Cache, "Keeps the keys of written rows for continuous aggregates over joins."},
+	SegmentColumns:  {"segment_columns", Cache, "Keeps decoded columns of packed rows."},
+	SegmentChanges:  {"segment_changes", Cache, "Keeps the changes of packed rows."},
+	KeySummaries:    {"key_summaries", Cache, "Keeps summaries of the keys in packed shards."},
+	SortedRows:      {"sorted_rows", Cache, "Keeps the rows of open slices sorted by series."},
+	LogEntries:      {"log_entries", Cache, "Keeps the newest entries of each Raft log."},
+	Gaps:            {"gaps", Cache, "Keeps the ranges whose keys are all deleted, so that a scan of a queue steps over them."},
+	ConsumedEntries: {"consumed_entries", Cache, "Keeps up to where the entries of a packed index are outdated."},
+	FoundVersions:   {"found_versions", Cache, "Keeps the timestamps of stored rows that have been read, so that their change needs no second search."},
+	TermCounts:      {"term_counts", Cache, "Keeps how many rows have a term of an inverted index."},
 }

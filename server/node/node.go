@@ -19,7 +19,6 @@ import (
 
 	"github.com/dejaq/fasti/executor/base/spool"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/cluster/balancer"
@@ -299,11 +298,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 
 	cache := store.NewCacheWithFiles(c.Cache, n.files.StoreFiles)
-	for id, entry := range optimization.All() {
-		if !c.CachesOff.Allows(id) {
-			cache.TurnOff(entry.Name)
-		}
-	}
+	cache.TurnOff(c.CachesOff)
 	n.onClose(func(context.Context) error { cache.Close(); return nil })
 	raft, err := raftlog.OpenStore(raftlog.Options{Dir: n.storePath(dir, "raft"), FS: fs, Logger: n.log, OnFatal: n.opts.OnFatal})
 	if err != nil {

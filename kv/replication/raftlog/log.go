@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -307,6 +308,7 @@ func (l *Log) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 		}
 	}
 	for ; lo < hi; lo++ {
+		optimization.LogEntries.Count()
 		e := l.cache.get(lo)
 		if size += uint64(entryOverhead + len(e.Data)); size > maxSize && len(out) > 0 {
 			break

@@ -3,6 +3,7 @@ package replica
 import (
 	"sort"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -37,6 +38,7 @@ func (g *Group) WrittenSince(table schema.TableID, since schema.Timestamp) (writ
 	g.m.shards.eachAfter(table, since, func(s *shardState, used *shard) {
 		isKnown := used != nil && used.logsRows && used.unloggedTS <= since
 		if isKnown {
+			optimization.WrittenRows.Count()
 			positions[used] = len(written)
 		}
 		written = append(written, WrittenRows{Shard: s.id, IsKnown: isKnown})

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/storage/copies"
@@ -287,6 +288,7 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 		}
 		return old, nil
 	}
+	optimization.SegmentChanges.Count()
 	b.now = x
 	s.Env.Changes.grew(id, b, size)
 	return x, nil

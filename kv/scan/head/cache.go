@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/storage/copies"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/segment"
@@ -135,6 +136,7 @@ func (c *Cache) Read(q *Query, v *View) bool {
 	hasGrown := h.catchUp()
 	state := copies.SeenAt(0, q.At).Head(h.tail, h.floor, h.base, q.Copied)
 	if state == copies.Current {
+		optimization.SortedRows.Count()
 		hasGrown = v.set(h, q.At, q.HasLeads) || hasGrown
 	}
 	c.mu.Lock()

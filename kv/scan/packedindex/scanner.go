@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/copies"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -199,6 +200,7 @@ func (s *Scanner) skipConsumed(r *entryRange) error {
 	if entry == nil {
 		return nil
 	}
+	optimization.ConsumedEntries.Count()
 	r.low, m.consumed.hasSkipped = entry, true
 	_, hasPage, err := s.pages.seek(m.at, s.index.ID, entry)
 	if !hasPage && err == nil {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -61,6 +62,9 @@ func (f *foundVersions) find(key []byte) (*foundSet, *foundVersion) {
 }
 
 func (d *Directory) noteFound(storeKey []byte, seenAt uint64) {
+	if !d.data.Cache().Allows(optimization.FoundVersions) {
+		return
+	}
 	f, key := &d.found, storeKey[:len(storeKey)-keys.VersionLen]
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -106,6 +110,7 @@ func (s *Shard) newestStoredVersion(key []byte) (ts schema.Timestamp, ok bool) {
 		return 0, false
 	}
 	if _, v := f.find(key); v != nil && v.seenAt >= s.addedAt {
+		optimization.FoundVersions.Count()
 		return v.ts, true
 	}
 	return 0, false

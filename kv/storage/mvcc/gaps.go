@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/base/invariants"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/store"
@@ -87,6 +88,7 @@ func (k knownGaps) after(from []byte, at schema.Timestamp) []byte {
 	if i, ok := holds(k.list, from); ok && k.list[i].since <= at {
 		now := k.set.list()
 		if j, ok := holds(now, from); ok && now[j].since <= at {
+			optimization.Gaps.Count()
 			return slices.MinFunc([][]byte{k.list[i].to, now[j].to}, bytes.Compare)
 		}
 	}

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"errors"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/storage/directory"
 	"github.com/dejaq/fasti/kv/storage/segment"
 	"github.com/dejaq/fasti/kv/storage/store"
@@ -64,7 +65,10 @@ func (s *Source) Live() *View { return &s.live }
 // Snapshot is store.Mark.NewSnapshot for reading a table (0: all) at a timestamp. The caller has passed the
 // read barriers. Afterwards it checks that those versions have not been collected yet.
 func (s *Source) Snapshot(mark store.Mark, reads func(schema.GroupID) bool, table schema.TableID, at schema.Timestamp) *View {
-	v := &View{source: s, empty: s.empty.soFar(), deleted: s.deleted.soFar()} // before the snapshot; see knownGaps
+	v := &View{source: s}
+	if s.empty.data.Cache().Allows(optimization.Gaps) {
+		v.empty, v.deleted = s.empty.soFar(), s.deleted.soFar() // before the snapshot; see knownGaps
+	}
 	v.Reader, v.pin = &v.snapshot, s.dir.Pin(table, at, func() *store.Snapshot {
 		v.snapshot = mark.Take(reads)
 		return &v.snapshot

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/base/invariants"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
@@ -176,12 +177,14 @@ func (l *Lookup) cached(key []byte, at schema.Timestamp) (v mvcc.Version, ok boo
 	l.g.mu.Lock()
 	defer l.g.mu.Unlock()
 	if !l.s.noEnds && l.g.ends.free(l.shard, key) {
+		optimization.GreatestKeys.Count()
 		return v, true
 	}
 	r := l.g.rows.get(key)
 	if !r.isValidFor(l.shard) || r.ts > at {
 		return v, false
 	}
+	optimization.RowCache.Count()
 	l.value = append(l.value[:0], r.value...)
 	return mvcc.Version{TS: r.ts, Value: l.value, Found: r.ts != 0}, true
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/encoding"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -177,6 +178,8 @@ func (c *Cache) Chunk(r *Reader, id ID, h *Header, col schema.ColumnID, g int, d
 		c.chunks[key] = have
 		c.grow(have.size - replaced.size)
 		c.mu.Unlock()
+	} else {
+		optimization.SegmentColumns.Count()
 	}
 	dst.Share(&have.Chunk.Chunk)
 	return nil

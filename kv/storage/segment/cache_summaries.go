@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -63,6 +64,7 @@ func (c *Cache) Summaries(id ID, index schema.TableID, refresh bool) BlockSummar
 	old, isKnown := c.summaries[key]
 	c.mu.Unlock()
 	if isKnown && (!refresh || old.version == version) {
+		optimization.KeySummaries.Count()
 		return old
 	}
 	fresh, added, hint := BlockSummaries{version: version}, 0, 0

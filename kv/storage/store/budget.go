@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"sync"
 	"sync/atomic"
+
+	"github.com/dejaq/fasti/internal/optimization"
 )
 
 // User is a kind of memory that is taken out of the cache. Blocks get what the users and the memtables leave.
@@ -76,6 +78,7 @@ const (
 type ledger struct {
 	held, holders   [users]atomic.Int64
 	total, reserved atomic.Int64
+	off             optimization.Set
 	isOff           [users]bool
 	shrinkable      sync.Map // has a *Share as each key
 	mu              sync.Mutex
@@ -110,12 +113,18 @@ func (c *Cache) Limit(u User) int64 {
 	return min(c.bytes/b.Part, cmp.Or(b.MaxMiB<<20, c.bytes))
 }
 
-// TurnOff leaves no memory to the user with a name, which must be one that evicts. It must be called before the cache is used.
-func (c *Cache) TurnOff(name string) {
-	for u, b := range Budgets() {
-		c.isOff[u] = c.isOff[u] || b.Name == name
+// TurnOff makes the node do without some caches, and leaves no memory to their users. It must be called before the cache is used.
+func (c *Cache) TurnOff(off optimization.Set) {
+	c.off = off
+	for id, entry := range optimization.All() {
+		for u, b := range Budgets() {
+			c.isOff[u] = c.isOff[u] || b.Name == entry.Name && !off.Allows(id)
+		}
 	}
 }
+
+// Allows reports whether a cache without a budget of its own is on.
+func (c *Cache) Allows(id optimization.ID) bool { return c.off.Allows(id) }
 
 // Held returns the bytes of all shares of a user.
 func (c *Cache) Held(u User) int64 { return c.held[u].Load() }

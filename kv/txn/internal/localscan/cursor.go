@@ -3,6 +3,7 @@ package localscan
 import (
 	"fmt"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/packedindex"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -70,7 +71,10 @@ func (s *Scan) newKeyScanner(filter *entryFilter, needsRowKeys bool) (keyScanner
 		return stored, nil
 	}
 	all := packedindex.NewScanner(s.ctx, packedindex.Index{Table: s.spec.Table, Index: x, View: s.snap, At: s.at, Codec: s.codec}, stored)
-	all.Host, all.IsMerging, all.Consumed = s.env.Host, s.spec.Order.Merges(), &s.env.consumed
+	all.Host, all.IsMerging = s.env.Host, s.spec.Order.Merges()
+	if s.env.Data.Cache().Allows(optimization.ConsumedEntries) {
+		all.Consumed = &s.env.consumed
+	}
 	all.WantsOnlyValues = !needsRowKeys && filter == nil && !all.IsMerging
 	return all, nil
 }

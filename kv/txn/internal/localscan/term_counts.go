@@ -8,6 +8,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/internal/optimization"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
@@ -82,10 +83,11 @@ func (sn *Snapshot) rememberCount(sc *Scan, u *read.Unit, name []byte, limit int
 	hash := maphash.Comparable(termSeed, [...]uint64{maphash.Bytes(termSeed, name), uint64(min(stat.LastTS, sc.at)), uint64(limit)})
 	slot := &sn.Env.termCounts[hash%uint64(len(sn.Env.termCounts))]
 	if known := slot.Load(); known&^countMask == hash&^countMask {
+		optimization.TermCounts.Count()
 		return int64(known & countMask), nil
 	}
 	entries, err := count()
-	if err == nil && entries <= countMask {
+	if err == nil && entries <= countMask && sn.Env.Data.Cache().Allows(optimization.TermCounts) {
 		slot.Store(hash&^countMask | uint64(entries))
 	}
 	return entries, err
