@@ -78,6 +78,12 @@ func TestFewRowsOfSkewedTable(t *testing.T) {
 		"SELECT max(n) FROM jobs j WHERE NOT EXISTS (SELECT FROM jobs k WHERE k.id = $1 AND k.n = j.n AND k.q <> $2 FOR UPDATE)",
 		"SELECT max(n) FROM jobs WHERE id > same((SELECT max(id) FROM jobs WHERE id <= $1 AND q <> $2))",
 		"SELECT id FROM jobs j WHERE q IN (SELECT n FROM jobs WHERE id = $1 AND q <> $2 LIMIT 1) ORDER BY id LIMIT 1",
+		"SELECT id FROM jobs WHERE n > $1 AND id <> $2 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
+		"SELECT id FROM jobs WHERE n = $2 OR id = $1 ORDER BY id DESC LIMIT 4 FOR UPDATE",
+		"SELECT id FROM jobs WHERE q = $2 AND q = same($1) ORDER BY id LIMIT 1",
+		"SELECT id FROM jobs j WHERE id = $1 AND NOT EXISTS (SELECT FROM jobs k WHERE k.n = j.id AND k.id = $2) OR id = 7 ORDER BY n",
+		"SELECT id FROM jobs WHERE n NOT IN (SELECT id FROM jobs WHERE id = $1 FOR SHARE) OR id = $2 ORDER BY id DESC LIMIT 1",
+		"SELECT id FROM jobs j WHERE id = $1 AND EXISTS (SELECT FROM jobs k WHERE k.q = j.q AND k.n <> $2)",
 	} {
 		b.both(fmt.Sprintf("PREPARE few%d(int, int) AS %s", i, query))
 		checkExamined(t, b, fmt.Sprintf("EXECUTE few%d(4, 100)", i), 6000)

@@ -74,11 +74,6 @@ func TestNestedWork(t *testing.T) {
 	require.Greater(t, cheap, workStatements/10, "too few statements are cheap")
 	// The statements are a sample. So the test fails only if the count is three standard deviations above its bound.
 	bound := float64(cheap) / 100
-	// Other seeds do not reach that bound yet: long runs count one in seventy, and fail. A short run, as CI draws it for
-	// each commit, only checks that this gets no worse.
-	if *firstSeed != 1 && *explore == 0 {
-		bound = float64(cheap) / 70
-	}
 	require.LessOrEqual(t, float64(len(whole)), bound+3*math.Sqrt(bound), strings.Join(whole, "\n"))
 }
 

@@ -62,7 +62,7 @@ func (b *Binder) scanTwice(r result) (scans [2]result) {
 	w := logical.With{ID: b.id(), Name: "subquery", Query: r.node, Out: r.cols}
 	b.ctes = append(b.ctes, &sharedCTE{with: w})
 	for i := range scans {
-		s := &logical.CTEScan{ID: w.ID, Name: w.Name, Out: b.renewed(w.Out), Effect: logical.EffectOf(r.node)}
+		s := &logical.CTEScan{ID: w.ID, Name: w.Name, Out: b.renewed(w.Out), Effect: logical.EffectOf(r.node), IsSubquery: true}
 		scans[i] = result{s, s.Out}
 	}
 	return scans

@@ -28,6 +28,8 @@ type (
 		HasAtMostOneRow bool
 		// IsRead says which of Out were needed when the plan was last pruned. It is nil before that.
 		IsRead []bool
+		// IsSubquery says that the planner has made the query of an uncorrelated subquery. That runs once, at its first use.
+		IsSubquery bool
 	}
 )
 

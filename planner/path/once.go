@@ -38,7 +38,7 @@ func (c *chooser) repeatsForChunks(n logical.Node) bool {
 			return false
 		}
 	case *logical.CTEScan:
-		return n.Effect < expr.Raises || c.stored[n.ID] != nil
+		return n.Effect < expr.Raises || n.IsSubquery && c.storesSubqueries()
 	case *logical.ProjectSet:
 		if slices.ContainsFunc(n.Calls, func(call logical.SetCall) bool { return call.Func != "" && hasEffects(expr.Call{Func: call.Func}) }) {
 			return false
@@ -83,9 +83,14 @@ type storedQuery struct {
 	isWrapped bool
 }
 
+// storesSubqueries reports whether a plan may read the kept rows of a subquery with side effects several times.
+func (c *chooser) storesSubqueries() bool {
+	return !c.ChangesSettings && c.Off.Allows(optimization.StoredSubqueries)
+}
+
 // storeSubqueries returns n with scans of WITH queries in the place of its uncorrelated subqueries with side effects.
 func (c *chooser) storeSubqueries(n logical.Node) logical.Node {
-	if c.ChangesSettings || !c.Off.Allows(optimization.StoredSubqueries) {
+	if !c.storesSubqueries() {
 		return n
 	}
 	return c.storeBelow(n, nil)
@@ -140,7 +145,7 @@ func (c *chooser) store(n logical.Node, bound []int) logical.Node {
 		c.stored = map[int]*storedQuery{}
 	}
 	c.stored[q.with.ID], c.est.Queries = q, append(slices.Clip(c.est.Queries), q.with)
-	scan := &logical.CTEScan{ID: q.with.ID, Name: q.with.Name, Out: q.with.Out, Effect: logical.EffectOf(n)}
+	scan := &logical.CTEScan{ID: q.with.ID, Name: q.with.Name, Out: q.with.Out, Effect: logical.EffectOf(n), IsSubquery: true}
 	if isOneRow {
 		return &logical.SingleRow{Input: scan}
 	}

@@ -220,13 +220,7 @@ func (s *scanner) fewMatches(o *option, g goal) int {
 	// If the rows that pass all conditions are spread evenly over that order, both cost the same at about this number.
 	kept := 1.0
 	if len(o.spans) == 1 {
-		var others []expr.Expr
-		for i, cond := range s.n.Filter {
-			if !slices.ContainsFunc(o.spans[0], func(c physical.KeyCond) bool { return c.Cond == i }) {
-				others = append(others, cond)
-			}
-		}
-		kept = max(s.table.Share(others), leastKept)
+		kept = max(s.table.Share(s.otherConditions(o.spans[0])), leastKept)
 	}
 	most := math.Sqrt(g.rows / kept * s.Tables.TableRows(s.n.Table))
 	// Rows that have to be looked up cost more than those that the order passes over. But a range is often one of
@@ -261,8 +255,9 @@ func isSweep(o *option, inOrder choice) bool {
 	}
 	conds := o.spans[0]
 	last := conds[len(conds)-1]
-	// An index has to fetch each row that it passes over, which costs far more than the count.
-	if inOrder.index != nil && len(last.Values) > 0 && !span.Instants(last.Values[0].Type().ID) {
+	// An index has to fetch each row that it passes over, which costs far more than the count. Statistics say
+	// nothing about a range whose end is unknown.
+	if (inOrder.index != nil || !last.Op.Fixes()) && len(last.Values) > 0 && !span.Instants(last.Values[0].Type().ID) {
 		return true
 	}
 	return o.entries.Low == 0 && (conds.Fixed() > 0 || o.index == nil) && !last.Op.Fixes()

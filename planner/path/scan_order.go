@@ -118,12 +118,27 @@ func (s *scanner) firstRows(usual choice, g goal) choice {
 		return usual
 	case o.index == nil && o.spans[0].Fixed() == len(s.n.Table.Key):
 		return usual
-	case !usual.isNarrow && o.rowCost > entryCost && !decides(o.spans, s.n.Filter): // it could look up every row in vain
+	case !usual.isNarrow && o.rowCost > entryCost && !decides(o.spans, s.n.Filter) && !s.keepsMost(o): // it could look up every row in vain
 		return usual
 	}
 	c := o.choice(physical.ScanOrder{By: by, Wanted: few(g.rows)})
 	c.cost = min(usual.cost, openCost+o.seeks*seekCost+min(o.entries.Likely, g.rows/leastKept)*o.rowCost)
 	return c
+}
+
+// keepsMost reports whether statistics show that most entries of an option pass the scan's other conditions.
+func (s *scanner) keepsMost(o *option) bool {
+	return s.hasStatistics() && len(o.spans) == 1 && s.table.Share(s.otherConditions(o.spans[0])) > 0.5
+}
+
+// otherConditions returns the conditions of the scan that a span does not use.
+func (s *scanner) otherConditions(conds physical.Span) (others []expr.Expr) {
+	for i, cond := range s.n.Filter {
+		if !slices.ContainsFunc(conds, func(c physical.KeyCond) bool { return c.Cond == i }) {
+			others = append(others, cond)
+		}
+	}
+	return others
 }
 
 // keepsOrder reports whether the spans of o are the same for all rows of a scan in an order.

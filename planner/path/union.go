@@ -42,19 +42,34 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 			best, ok, limit = p, true, min(limit, cost)
 		}
 	}
+	// The cost of a lease that walks through a whole key assumes that many rows pass. A few searches are cheap in any case.
+	isHopeful := g.isLocking && usual.isOrdered() && passesAllRows(usual.node)
 	for i, cond := range n.Filter {
 		or, isOr := cond.(expr.Or)
 		if !isOr {
 			continue
 		}
-		if branches := byArms(n, i, or); branches != nil && mayTry() {
+		if branches := byArms(n, i, or); branches != nil && (mayTry() || isHopeful && c.mayTry()) {
 			p := c.unionOf(n, branches, g)
-			if cost := c.unionCost(p, len(branches), n, g, usual); cost < limit {
+			cost := c.unionCost(p, len(branches), n, g, usual)
+			if cost < limit || isHopeful && !ok && cost <= smallCost && !passesAllRows(p.node) {
 				best, ok, limit = p, true, cost
 			}
 		}
 	}
 	return best, ok
+}
+
+// passesAllRows reports whether a plan has a scan that no key restricts, and that does not first count the entries of one.
+func passesAllRows(n logical.Node) bool {
+	switch n := n.(type) {
+	case *logical.Scan:
+		x := n.Table.Index(n.Path.Index)
+		return n.Path.KeySpans == nil && n.Path.IndexSpans == nil && (x == nil || x.Predicate == "")
+	case *logical.Choose:
+		return len(n.Probes) == 0
+	}
+	return slices.ContainsFunc(n.Inputs(), passesAllRows)
 }
 
 // unionCost returns the cost by which the plan p of a union competes with the plan usual of a single scan.

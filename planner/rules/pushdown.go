@@ -165,6 +165,7 @@ func pushJoin(n *logical.Join, conds []expr.Expr) logical.Node {
 		toLeft, stay = passing(&c, conds)
 		toRight, on = split(on, func(e expr.Expr) bool { return right.Covers(e) && !logical.Constant(e) })
 		toRight = append(toRight, transferTo(right, on, toLeft)...)
+		toLeft = append(toLeft, impliedForSide(stay, columnsOfFirstLeaf(n.Left))...) // a subquery within an OR is such a join
 	case physical.Right:
 		toRight, stay = passing(&c, conds)
 		toLeft, on = split(on, func(e expr.Expr) bool { return left.Covers(e) && !logical.Constant(e) })

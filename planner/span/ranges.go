@@ -83,6 +83,7 @@ func (b *rangeBuilder) add(conds physical.Span, prefix []vector.Datum) bool {
 		}
 		if end > 1 { // as in q = $1 AND q > $2, which may leave nothing to read
 			values = b.withinBounds(values, conds[:end], b.format.Type(column))
+			values = b.equalToAll(values, conds[i+1:end], b.format.Type(column))
 		}
 		if end < len(conds) && len(values) > 1 {
 			values = distinct(values)
@@ -109,6 +110,22 @@ func (b *rangeBuilder) withinBounds(values []vector.Datum, conds []physical.KeyC
 		own := &keys.Bound{Value: d}
 		return !d.Null && (tighter(r.Lo, own, t, 1) != own || tighter(r.Hi, own, t, -1) != own)
 	})
+}
+
+// equalToAll removes the values that further equalities on their column rule out, as in q = $1 AND q = $2.
+func (b *rangeBuilder) equalToAll(values []vector.Datum, conds []physical.KeyCond, t types.Type) []vector.Datum {
+	for i := range conds {
+		if conds[i].Op != physical.KeyEqual {
+			continue
+		}
+		if others, isKnown := b.eval.Values(nil, &conds[i], t); isKnown {
+			values = slices.DeleteFunc(values, func(d vector.Datum) bool {
+				key := keys.Append(nil, t, d)
+				return !slices.ContainsFunc(others, func(o vector.Datum) bool { return bytes.Equal(key, keys.Append(nil, t, o)) })
+			})
+		}
+	}
+	return values
 }
 
 // distinct removes the repetitions from values.
