@@ -37,6 +37,12 @@ func TestMapping(t *testing.T) {
 		c.expect("SELECT sensor, shelf, room, note FROM m ORDER BY 1", "1|1||", "2||a|", "3|||kept")
 		c.expect("SELECT unnest(reloptions) FROM pg_class WHERE relname = 'm' ORDER BY 1", "field_columns=sensor, note", "tag_columns=shelf, room")
 	})
+	run("tags outlast LIKE", func(c client) {
+		c.exec("CREATE TABLE first (time timestamptz PRIMARY KEY, rack int, v float8)")
+		c.post(204, inSeconds, "first,rack=1 v=1 1")
+		c.exec("CREATE TABLE second (LIKE first INCLUDING ALL); INSERT INTO second TABLE first")
+		require.Contains(c.t, c.post(400, inSeconds, "second v=2 1"), "other tags")
+	})
 	run("databases", func(c client) {
 		c.exec(`CREATE TABLE own (time timestamptz PRIMARY KEY, v float8); CREATE TABLE appended (time timestamptz, v float8);
 			CREATE TABLE shared (time timestamptz PRIMARY KEY, v float8) WITH (influx_database = '*')`)

@@ -15,6 +15,8 @@ import (
 type likeColumn struct {
 	source  *schema.Column
 	include ast.LikeOptions
+	// isRecorded is Mapping.IsRecorded of the source's table.
+	isRecorded bool
 }
 
 // likes puts the columns of LIKE where they belong among those that are written, and
@@ -37,7 +39,7 @@ func (b *binder) likes(s *ast.CreateTable) (out *ast.CreateTable, from []likeCol
 			tables = append(tables, t)
 			for k := range t.Columns {
 				n.Columns = append(n.Columns, ast.ColumnDef{Pos: l.Pos, Name: t.Columns[k].Name})
-				from = append(from, likeColumn{&t.Columns[k], l.Include})
+				from = append(from, likeColumn{&t.Columns[k], l.Include, t.Mapping.IsRecorded})
 			}
 			if l.Include&ast.LikeIndexes != 0 && len(t.PrimaryKey()) > 0 {
 				k := ast.Constraint{Pos: -1, Kind: "PRIMARY KEY"}
@@ -80,6 +82,10 @@ func (b *binder) newColumn(t *schema.Table, d ast.ColumnDef, l *likeColumn) (sch
 	c := schema.Column{Name: d.Name, Type: l.source.Type, NotNull: l.source.NotNull, Collation: l.source.Collation}
 	if l.include&ast.LikeComments != 0 {
 		c.Comment = l.source.Comment
+	}
+	// A copy that has the key but forgot the tags would merge the points of different series.
+	if l.include&ast.LikeIndexes != 0 && l.isRecorded && l.source.Role != schema.TimeRole {
+		c.Role, c.SentAs, t.Mapping.IsRecorded = l.source.Role, l.source.SentAs, true
 	}
 	return c, b.CheckTypeUsage(c.Type)
 }

@@ -42,7 +42,7 @@ func (b *binder) parentColumns(s *ast.CreateTable) (_ *ast.CreateTable, from []l
 	n := *s
 	n.Columns = nil
 	for _, c := range parent.Columns {
-		n.Columns, from = append(n.Columns, ast.ColumnDef{Name: c.Name}), append(from, likeColumn{&c, ast.LikeDefaults | ast.LikeGenerated})
+		n.Columns, from = append(n.Columns, ast.ColumnDef{Name: c.Name}), append(from, likeColumn{source: &c, include: ast.LikeDefaults | ast.LikeGenerated})
 	}
 	for k, d := range s.Columns {
 		i := parent.Column(d.Name)
