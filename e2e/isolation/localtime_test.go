@@ -34,20 +34,22 @@ func TestLocalTimes(t *testing.T) {
 	}
 	const create = "CREATE TABLE t (ts timestamp NOT NULL, age int)"
 	const fill = "INSERT INTO t SELECT now() - h * interval '1 hour', h FROM unnest('{0,4,9}'::int[]) h"
-	for _, c := range []struct{ setUp, zone string }{
-		{"SET timezone = 'America/Los_Angeles';" + create + "WITH (retention = '6 hours')", "America/Los_Angeles"},
-		{"SET TIME ZONE -8;" + create + "; ALTER TABLE t SET (retention = '6 hours')", "-8"},
-		{"SET timezone = 'Pacific/Honolulu';" + create + "; SELECT create_hypertable('t', 'ts', chunk_time_interval => interval '15 minutes');" +
-			"SELECT add_retention_policy('t', interval '6 hours')", "Pacific/Honolulu"},
-		{"SET timezone = 'Asia/Tokyo';" + create + "WITH (retention = '6 hours')", "UTC"},
-		{create + "WITH (retention = '6 hours', time_zone = 'asia/tokyo')", "Asia/Tokyo"},
-		{create + "WITH (retention = '6 hours')", "America/Los_Angeles"},
-		{create + "WITH (retention = '6 hours'); ALTER DATABASE fasti SET timezone = 'America/Denver'", "America/Denver"},
-		{create + "WITH (retention = '6 hours'); ALTER ROLE fasti SET TIME ZONE -11", "-11"},
-		{"SET timezone = 'America/New_York';" + create + "WITH (retention = '6 hours')", "-11"}, // that role is further west
+	// Rows of the future, such as forecasts, may look like the present of another zone.
+	const spread = "INSERT INTO t SELECT now() - h * interval '1 hour', h FROM unnest('{-8,-7,0,4,9,40}'::int[]) h"
+	for _, c := range []struct {
+		setUp, zone string
+		kept        []int32
+	}{
+		{create + "WITH (retention = '6 hours')", "America/Los_Angeles", []int32{-8, -7, 0, 4, 9}},
+		{create + "; ALTER TABLE t SET (retention = '6 hours')", "-12", []int32{-8, -7, 0, 4}},
+		{create + "; SELECT create_hypertable('t', 'ts', chunk_time_interval => interval '15 minutes');" +
+			"SELECT add_retention_policy('t', interval '6 hours')", "Pacific/Honolulu", []int32{-8, -7, 0, 4}},
+		{create + "WITH (retention = '6 hours')", "Asia/Tokyo", []int32{-8, -7, 0, 4, 9}},
+		{create + "WITH (retention = '6 hours', time_zone = 'asia/tokyo')", "Asia/Tokyo", []int32{-8, -7, 0, 4}},
+		{create + "WITH (retention = '6 hours', time_zone = 'UTC')", "UTC", []int32{-8, -7, 0, 4}},
 	} {
-		run(c.setUp, "SET timezone = '"+c.zone+"'", fill, "VACUUM t")
-		require.Equal(t, []int32{0, 4}, ages(), c.setUp)
+		run(c.setUp, "SET timezone = '"+c.zone+"'", spread, "VACUUM t")
+		require.Equal(t, c.kept, ages(), "%s in %s", c.setUp, c.zone)
 		run("DROP TABLE t", "SET timezone = 'UTC'")
 	}
 

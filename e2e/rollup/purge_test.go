@@ -36,8 +36,14 @@ func TestPurgeOrCorrection(t *testing.T) {
 		"UPDATE r SET v = 9999 WHERE ts = '2023-12-31'\nDELETE FROM r WHERE ts < '2024-02-01' AND abs(v) > 100" + sums + "503 503",
 		// A purge that spares the outliers.
 		"UPDATE r SET v = 9999 WHERE dev = 1 AND ts = '2024-01-02'\nDELETE FROM r WHERE v < 100 AND ts < '2024-01-05'" + sums + "10287 10502",
-		// A purge with a transaction for each time. Its first 32 times count as corrections.
-		"DO $$ BEGIN FOR i IN 1..96 LOOP DELETE FROM r WHERE ts = (SELECT min(ts) FROM r); COMMIT; END LOOP; END $$" + sums + "336 464",
+		// Purges with a transaction for each time or row. Only the first time counts as a correction.
+		"DO $$ BEGIN FOR i IN 1..96 LOOP DELETE FROM r WHERE ts = (SELECT min(ts) FROM r); COMMIT; END LOOP; END $$" + sums + "336 503",
+		"DO $$ DECLARE x r; BEGIN FOR x IN SELECT * FROM r ORDER BY ts, dev LIMIT 99 LOOP " +
+			"DELETE FROM r WHERE (ts, dev) = (x.ts, x.dev); COMMIT; END LOOP; END $$" + sums + "405 503",
+		// A test that removes its few rows in that way can add them again.
+		"TRUNCATE r\nINSERT INTO r SELECT timestamptz '2024-01-01' + g * interval '1 day', 1, 1 FROM generate_series(0, 9) g\n" +
+			"DO $$ BEGIN FOR i IN 1..10 LOOP DELETE FROM r WHERE ts = (SELECT min(ts) FROM r); COMMIT; END LOOP; END $$\n" +
+			"INSERT INTO r VALUES ('2024-01-05', 1, 1)" + sums + "1 1",
 		// Purges, although they leave older rows or none, or do not name the time.
 		"CREATE TABLE keep AS SELECT 1 AS dev, interval '30 days' AS span\nDELETE FROM r USING keep WHERE r.dev = keep.dev AND ts < now() - span" + sums + "264 504",
 		"DELETE FROM r WHERE age(ts) > '30 days'" + sums + "0 504",
@@ -83,14 +89,20 @@ func TestConcurrentPurges(t *testing.T) {
 	fastitest.Parallel(t)
 	suite := fastitest.StartSuite(t, "--in-memory")
 	first, second := suite.Connect(t), suite.Connect(t)
-	script(t, first, readings+"BEGIN\nDELETE FROM r WHERE dev = 1 AND ts < '2024-01-03'")
-	done := make(chan error, 1)
-	go func() {
-		_, err := second.Exec(t.Context(), "BEGIN; DELETE FROM r WHERE dev = 2 AND ts < '2024-01-05 00:00+00'; COMMIT")
-		done <- err
-	}()
-	time.Sleep(500 * time.Millisecond) // the second has usually come to its wait by then
-	script(t, first, "COMMIT")
-	require.NoError(t, <-done)
-	script(t, first, sums[1:]+"360 504")
+	const purge = "DELETE FROM r WHERE dev = 2 AND ts < '2024-01-05 00:00+00'"
+	for _, sql := range []string{
+		"BEGIN; " + purge + "; COMMIT",
+		"BEGIN; WITH gone AS (" + purge + " RETURNING 1) SELECT count(*) FROM gone; COMMIT",
+	} {
+		script(t, first, readings+"BEGIN\nDELETE FROM r WHERE dev = 1 AND ts < '2024-01-03'")
+		done := make(chan error, 1)
+		go func() {
+			_, err := second.Exec(t.Context(), sql)
+			done <- err
+		}()
+		time.Sleep(500 * time.Millisecond) // the second has usually come to its wait by then
+		script(t, first, "COMMIT")
+		require.NoError(t, <-done)
+		script(t, first, sums[1:]+"360 504")
+	}
 }

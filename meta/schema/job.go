@@ -107,7 +107,7 @@ const NominalMonth = 30 * 24 * 3600 * 1_000_000
 // table's rows have expired. Months are subtracted on the calendar as PostgreSQL does it: one month
 // before March 31 is the last day of February.
 func (t *Table) RetainedFrom(now time.Time) int64 {
-	now = t.Present(now)
+	now = t.EarliestPresent(now)
 	month := time.Date(now.Year(), now.Month()-time.Month(t.RetentionMonths), 1, now.Hour(), now.Minute(), now.Second(), now.Nanosecond(), time.UTC)
 	day := min(now.Day(), month.AddDate(0, 1, -1).Day())
 	return month.AddDate(0, 0, day-1).UnixMicro() - (t.Retention - int64(t.RetentionMonths)*NominalMonth)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/types"
 )
 
 // The expected times are PostgreSQL's now - interval.
@@ -22,7 +24,7 @@ func TestRetainedFrom(t *testing.T) {
 	} {
 		now, err := time.Parse(time.DateTime, c.now)
 		require.NoError(t, err)
-		table := Table{RetentionMonths: c.months, Retention: int64(c.months)*NominalMonth + c.rest.Microseconds()}
+		table := Table{Columns: []Column{{Type: types.Of(types.Timestamptz)}}, RetentionMonths: c.months, Retention: int64(c.months)*NominalMonth + c.rest.Microseconds()}
 		require.Equal(t, c.want, time.UnixMicro(table.RetainedFrom(now)).UTC().Format(time.DateTime))
 	}
 }

@@ -10,6 +10,9 @@ import (
 // A date or a timestamp without time zone is a reading of a wall clock. This file converts between
 // such readings and instants, in the one zone that a table has for all its columns (Table.Zone).
 
+// westernmostOffset is that of the zone whose clock is furthest behind.
+const westernmostOffset = -12 * time.Hour
+
 // zones caches the results of LoadZone by name.
 var zones sync.Map
 
@@ -25,7 +28,7 @@ func LoadZone(name string) (_ *time.Location, ok bool) {
 	}
 	zone, err := time.LoadLocation(name)
 	if err != nil {
-		return time.FixedZone(name, -12*3600), false
+		return time.FixedZone(name, int(westernmostOffset.Seconds())), false
 	}
 	zones.Store(name, zone)
 	return zone, true
@@ -49,6 +52,15 @@ func (t *Table) Present(now time.Time) time.Time {
 	}
 	zone, _ := LoadZone(t.zoneOf(t.Time))
 	return WallClock(now, zone)
+}
+
+// EarliestPresent is Present for judging the age of rows. Local times in a zone that the table does not
+// name may come from anywhere, so it returns the reading of the westernmost zone for them.
+func (t *Table) EarliestPresent(now time.Time) time.Time {
+	if t.Zone == "" && t.Sliced() && t.Columns[t.Time].IsLocal() {
+		return now.UTC().Add(westernmostOffset)
+	}
+	return t.Present(now)
 }
 
 // WallClock returns the reading of a zone's clock at an instant, as a time in UTC. It never goes

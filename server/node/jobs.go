@@ -44,9 +44,6 @@ func (n *Node) applyRetention(ctx context.Context, c *coordinator, t *schema.Tab
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", w.Message).WithHint("%s", w.Hint)
 	}
 	now, err := n.clock.Confirmed()
-	if err == nil {
-		now, err = c.engine.Rollups.RetentionTime(ctx, t, now)
-	}
 	var spared []read.TimeRange
 	if err == nil && jobs.IsScheduled(ctx) {
 		spared, err = c.engine.Rollups.BeingLoaded(ctx, t, now)

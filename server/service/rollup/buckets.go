@@ -8,10 +8,8 @@ import (
 	"github.com/dejaq/fasti/executor/eval/builtin/datetime"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/storage/layout"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -171,33 +169,12 @@ func (s *Service) presentByRows(ctx context.Context, t *schema.Table) (now int64
 	if now = s.present(t); t.Zone != "" || !t.Columns[t.Time].IsLocal() || s.Catalog.Table(t.ID) == nil {
 		return now, nil
 	}
-	return s.newestIn(ctx, t, now, now+(14*time.Hour).Microseconds())
-}
-
-// RetentionTime returns the instant by which the age of the rows of t is judged at now. Local times in an unknown zone
-// may be hours behind UTC. The table's newest row then shows how far the writers' clock has come at least.
-func (s *Service) RetentionTime(ctx context.Context, t *schema.Table, now time.Time) (time.Time, error) {
-	earliest := policy.EarliestPresent(t, now)
-	if earliest.Equal(now) || s.Catalog.Table(t.ID) == nil {
-		return now, nil
+	newest, err := s.committed(ctx, t, "max("+timeColumn(t)+")", timesOf(t, now, now+(14*time.Hour).Microseconds()))
+	if err == nil && !newest.Null {
+		places := layout.Of(t)
+		now = places.Micros(newest.I)
 	}
-	// A row that is a little ahead counts for the present, because clocks differ.
-	const skew = time.Minute
-	newest, err := s.newestIn(ctx, t, instantOf(t, earliest.UnixMicro()), instantOf(t, now.Add(skew).UnixMicro()))
-	return time.UnixMicro(min(newest+vector.EpochUnixMicro, now.UnixMicro())), err
-}
-
-// newestIn returns the time of the newest row in [from, before), or from. All are in the µs by which slices count.
-func (s *Service) newestIn(ctx context.Context, t *schema.Table, from, before int64) (int64, error) {
-	err := s.atPresent(ctx, func(present *txn.Txn) error {
-		newest, err := s.aggregate(ctx, present, t, "max("+timeColumn(t)+")", timesOf(t, from, before))
-		if err == nil && !newest.Null {
-			places := layout.Of(t)
-			from = places.Micros(newest.I)
-		}
-		return err
-	})
-	return from, err
+	return now, err
 }
 
 // TimeAt returns the first value of the time column of t that is not before an instant, which is

@@ -6,44 +6,29 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// A program may purge a table with one transaction for each row. Each of those looks like a correction, and so
-// does the end of a test that removes its few rows. Only their number tells a purge.
+// A program may purge a table with one transaction for each row. Its first transaction is exactly what a
+// correction of the oldest row would be. The next one shows that the oldest rows go one after the other.
 
-const (
-	// erodedTimes is how many of a table's oldest times must go in a row before further ones count as purged.
-	erodedTimes = 32
-	// maxErosions bounds an erosions, which forgets all tables when it is full.
-	maxErosions = 4096
-)
+// maxErosions bounds an erosions, which forgets all tables when it is full.
+const maxErosions = 4096
 
-// erosions follows, for each table, the series of this node's transactions that have deleted only from its oldest bucket.
+// erosions has the tables in which this node's last deletion stayed within the oldest bucket, with the oldest time then.
 type erosions struct {
 	mu     sync.Mutex
-	tables map[schema.TableID]erosion
+	oldest map[schema.TableID]int64
 }
 
-// erosion is such a series. oldest is the oldest time that its last transaction has found, and times counts those.
-type erosion struct {
-	oldest int64
-	times  int
-}
-
-// note records a deletion from a table whose unfrozen rows began at oldest, and reports whether it is part of a purge.
+// note records a deletion from a table whose unfrozen rows began at oldest. It reports whether the deletion
+// before it has taken the oldest rows.
 func (e *erosions) note(table schema.TableID, oldest int64, isInOldestBucket bool) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.tables == nil || len(e.tables) >= maxErosions {
-		e.tables = map[schema.TableID]erosion{}
+	if e.oldest == nil || len(e.oldest) >= maxErosions {
+		e.oldest = map[schema.TableID]int64{}
 	}
-	series := e.tables[table]
-	switch {
-	case !isInOldestBucket:
-		series = erosion{}
-	case series.times == 0 || oldest < series.oldest: // the table has been filled again
-		series = erosion{oldest, 1}
-	case oldest > series.oldest:
-		series = erosion{oldest, series.times + 1}
+	last, isKnown := e.oldest[table]
+	if e.oldest[table] = oldest; !isInOldestBucket {
+		delete(e.oldest, table)
 	}
-	e.tables[table] = series
-	return series.times > erodedTimes
+	return isKnown && isInOldestBucket && oldest > last
 }

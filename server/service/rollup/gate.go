@@ -8,14 +8,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
 // This file refuses the writes to a source that would lose data unnoticed: a new or changed row that a frozen bucket
@@ -231,17 +229,12 @@ func (s *Service) CheckTruncate(ctx context.Context, t *schema.Table) error {
 			continue
 		}
 		protected := spans{{l.retainedFrom, until - 1}}.minus(l.frozen).aligned(func(x span) span { return timesOf(t, x.from, x.to+1) })
-		if err := s.atPresent(ctx, func(present *txn.Txn) error {
-			c := &change{snapshot: snapshot{s, present, s.Catalog.View().In(t.Database), 1}}
-			plan, err := c.plan("SELECT 1 FROM %s WHERE %s BETWEEN $1 AND $2 LIMIT 1", nameOf(t), lex.QuoteIdent(t.Columns[t.Time].Name))
-			if err != nil {
+		for _, times := range protected {
+			if oldest, err := s.committed(ctx, t, "min("+timeColumn(t)+")", times); err != nil {
 				return err
-			}
-			return c.executeOver(ctx, plan, protected, eachRow(func([]vector.Datum) error {
+			} else if !oldest.Null {
 				return errErasesHistory(t, l.view, "The rows are older than the start_offset of its refresh policy.")
-			}))
-		}); err != nil {
-			return err
+			}
 		}
 	}
 	return nil

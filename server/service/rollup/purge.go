@@ -44,8 +44,8 @@ type purge struct {
 	Writer
 	*gate
 	deleted deletedSlices
-	// now is the present at the latest, and certain at the earliest. Both are in the µs by which slices count.
-	now, certain int64
+	// now is the present, in the µs by which slices count.
+	now int64
 }
 
 // counting is a continuous aggregate that has counted a deleted row in a bucket that is not frozen.
@@ -66,11 +66,6 @@ func (p *purge) keepHistory(ctx context.Context) (kept []*schema.Object, err err
 	if p.now, err = s.presentByRows(ctx, p.source); err != nil {
 		return nil, err
 	}
-	certain, err := s.RetentionTime(ctx, p.source, s.Clock())
-	if err != nil {
-		return nil, err
-	}
-	p.certain = instantOf(p.source, p.source.Present(certain).UnixMicro())
 	live, oldest, err := p.findCounting(ctx)
 	if err != nil {
 		return nil, err
@@ -136,7 +131,8 @@ func (p *purge) findCounting(ctx context.Context) (live []counting, oldest spans
 // dropFor returns what r has to freeze, or nil. It fails if freezing would not keep the history of r right.
 func (p *purge) dropFor(ctx context.Context, r counting, oldest spans) (*drop, error) {
 	var times, aged spans
-	if until := r.limit.settledUntil(p.certain); until != math.MinInt64 {
+	certain := instantOf(p.source, p.source.EarliestPresent(p.Service.Clock()).UnixMicro())
+	if until := r.limit.settledUntil(certain); until != math.MinInt64 {
 		times = p.deleted.times(bound.ByOtherColumns).intersect(spans{}.union(timesOf(p.source, math.MinInt64, until)))
 	}
 	isCorrection, err := p.removesOutliers(ctx, r)
@@ -183,9 +179,12 @@ func (p *purge) removesOutliers(ctx context.Context, r counting) (bool, error) {
 	return 2*after.I >= before.I, err
 }
 
+// fewRows is how many rows a test may remove one by one, oldest first, before it fills its table again.
+const fewRows = 32
+
 // oldestTimes returns the times of the rows that a choice has taken, if those were the table's oldest rows and later
 // ones are left. A few such rows may still be a correction, so they must make up a whole bucket of r, follow frozen
-// buckets, have been chosen by the clock, or continue a long series of such deletions.
+// buckets, have been chosen by the clock, or continue a series of such deletions.
 func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans, choice bound.Choice) (spans, error) {
 	chosen := p.deleted.times(choice).minus(frozen)
 	deleted := chosen.hull()
@@ -202,8 +201,14 @@ func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans, choice
 	if err != nil {
 		return nil, err
 	}
-	if p.Service.erosions.note(p.source.ID, before.I, !before.Null && !after.Null && deleted.to <= r.buckets.last(before.I)) {
-		return chosen, nil
+	isRepeated := p.Service.erosions.note(p.source.ID, before.I, !before.Null && !after.Null && deleted.to <= r.buckets.last(before.I))
+	if isRepeated && (deleted.from == before.I || after.I > before.I) {
+		if len(history) > 0 {
+			return chosen, nil
+		}
+		if left, err := p.Service.aggregate(ctx, p.Txn, p.source, "count(*)", live); left.I > fewRows || err != nil {
+			return chosen, err
+		}
 	}
 	if before.Null || after.Null || after.I <= before.I {
 		return nil, nil
@@ -236,12 +241,9 @@ func (p *purge) endsValue(ctx context.Context, times span) (bool, error) {
 			continue
 		}
 		text := lex.QuoteIdent(p.source.Columns[i].Name) + "::text"
-		var shared vector.Datum
-		if err := s.atPresent(ctx, func(present *txn.Txn) (err error) {
-			call := fmt.Sprintf("CASE WHEN count(%[1]s) = count(*) AND min(%[1]s) = max(%[1]s) THEN min(%[1]s) END", text)
-			shared, err = s.aggregate(ctx, present, p.source, call, times)
-			return err
-		}); err != nil {
+		call := fmt.Sprintf("CASE WHEN count(%[1]s) = count(*) AND min(%[1]s) = max(%[1]s) THEN min(%[1]s) END", text)
+		shared, err := s.committed(ctx, p.source, call, times)
+		if err != nil {
 			return false, err
 		} else if shared.Null {
 			continue
@@ -280,11 +282,17 @@ func (p *purge) compare(ctx context.Context, call string, times span) (before, a
 	if after, err = p.Service.aggregate(ctx, p.Txn, p.source, call, times); err != nil {
 		return before, after, err
 	}
-	err = p.Service.atPresent(ctx, func(present *txn.Txn) (err error) {
-		before, err = p.Service.aggregate(ctx, present, p.source, call, times)
+	before, err = p.Service.committed(ctx, p.source, call, times)
+	return before, after, err
+}
+
+// committed is aggregate over the rows that have been committed.
+func (s *Service) committed(ctx context.Context, t *schema.Table, call string, times span) (result vector.Datum, err error) {
+	err = s.atPresent(ctx, func(present *txn.Txn) (err error) {
+		result, err = s.aggregate(ctx, present, t, call, times)
 		return err
 	})
-	return before, after, err
+	return result, err
 }
 
 func timeColumn(t *schema.Table) string { return lex.QuoteIdent(t.Columns[t.Time].Name) }

@@ -82,7 +82,6 @@ func (s *Service) dueStarts(t *schema.Table, now time.Time) []int64 {
 	if t.Retention == 0 || t.RetentionSuspended() || policy.RetentionPaused(t) {
 		return nil
 	}
-	now = policy.EarliestPresent(t, now) // later slices are not certain to be due
 	return s.liveStarts(t, s.DB.Retention.List(t, math.MinInt64, t.RetainedFrom(now)-unixMicros(t, 0)))
 }
 

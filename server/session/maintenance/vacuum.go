@@ -80,9 +80,7 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 			r.Notice(statement.Warning(sqlerr.Code(err), "old rows of \""+t.Name+"\" stay for now --- no other node confirms the time"))
 			continue
 		}
-		if now, err = r.Engine.Rollups.RetentionTime(ctx, t, now); err == nil {
-			_, err = r.Engine.DB.Retention.Expire(ctx, t.ID, r.Engine.Catalog.Table, now)
-		}
+		_, err = r.Engine.DB.Retention.Expire(ctx, t.ID, r.Engine.Catalog.Table, now)
 		switch {
 		case errors.Is(err, txn.ErrBusy):
 			w := sqlerr.New(sqlerr.LockNotAvailable, "old rows of \"%s\" stay for now --- it is being written", t.Name)

@@ -100,9 +100,10 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 		}
 	}
 	// The commit of a purge waits for the table's other writers, so two at once would wait for each other.
-	// A consumer that has its rows returned runs beside others, and is rarely a purge.
+	// A consumer, which locks its rows and has them returned, runs beside others and is rarely a purge.
+	isConsumer := len(p.Fields) > 0 && p.Locks != ""
 	for id, how := range p.Deletes {
-		if t := r.Tx.View().TableByID(id); t != nil && how.Choice == bound.ByAge && len(p.Fields) == 0 && !r.bypass().Deletes {
+		if t := r.Tx.View().TableByID(id); t != nil && how.Choice == bound.ByAge && !isConsumer && !r.bypass().Deletes {
 			lock(t.Storage(), tablelock.ShareUpdateExclusive)
 		}
 	}
