@@ -10,6 +10,7 @@ import (
 
 // ticket describes the running statement to package admission. hasRun says that the transaction has run one before.
 func (r *Runner) ticket(kind uint64, hasRun bool) admission.Ticket {
+	// A session that holds a snapshot or locks delays others while it waits, so it is admitted first.
 	return admission.Ticket{Kind: kind, IsUnderway: hasRun || r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0 || r.Advisory.HoldsAny()}
 }
 

@@ -85,6 +85,7 @@ func (ps *Plans) isCurrent(p *Plan, key planKey, definitions int64) bool {
 	if p.key == key {
 		return true
 	}
+	// The key also changes with the statistics and the shards. The plan survives that while its basis still holds.
 	if p.definitions != definitions || p.key.withoutData() != key.withoutData() ||
 		!p.basis.holds(ps.clusterBasis(), ps.Estimates()) {
 		return false

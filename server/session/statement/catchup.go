@@ -51,6 +51,7 @@ func (ps *Plans) adoptSnapshot(p *Plan, planned int64) bool {
 	r := ps.runner
 	view := r.Tx.View()
 	hasChanged := func(a *privilege.Access) bool { return view.HasChangedSince(a.Relation, planned) }
+	// The snapshot serves only if the catalog has not changed again, and no table of the plan has changed at all.
 	if p.DDL || len(r.Tx.drops) > 0 || view.DefinitionsRev() != p.definitions || slices.ContainsFunc(p.Access, hasChanged) {
 		return false
 	}

@@ -33,6 +33,7 @@ type deferral struct {
 // Defer lets the running statement defer its confirmations. All its rows must go to the client's connection.
 func (cf *Confirmation) Defer() {
 	r := cf.runner
+	// After a failed confirmation the statement confirms each step at once, so that it cannot fail that way again.
 	if cf.hasMetDeposed || cf.deferral.reliance != nil || !r.Vars.Values().Off.Use(optimization.LateConfirmation) {
 		return
 	}

@@ -60,6 +60,7 @@ func (ps *Plans) ready(ctx context.Context, st *Statement) (*Plan, error) {
 		}
 		if err == nil && plan != nil {
 			var hasLocked bool
+			// If the catalog has changed during the wait for those locks, the statement is planned again.
 			if hasLocked, err = r.holdPartitions(ctx, plan); hasLocked && err == nil && r.Tx.View().DefinitionsRev() != planned {
 				continue
 			}
@@ -112,6 +113,7 @@ func (tx *Transaction) lockForDDL(ctx context.Context, st *Statement, plan *Plan
 	// DDL on the other table of a foreign key would judge the key by its old definition, and could leave orphans.
 	related := slices.DeleteFunc(r.storagesOfValidatedKeys(plan), func(id schema.TableID) bool { return held.related[id] })
 	objects := slices.DeleteFunc(r.objectLocks(plan.Plan), func(l objectLock) bool { return held.objects[l] })
+	// The plan needs no lock beyond those under which it was made, so nothing that it uses can have changed.
 	if held.isSynced && !hasName && len(storages)+len(related)+len(objects) == 0 {
 		return false, nil
 	}

@@ -46,6 +46,7 @@ func (s *dueSearch) end() {
 	// Changing a row costs as much as scanning this many. An index would hardly speed up the change of a whole campaign.
 	const rowsPerChange = 32
 	isCostlyScan := buckets == 0 && examined > fewRows+rowsPerChange*(s.counts.Changed()-s.changed)
+	// A search through the index is costly if it has opened many buckets, and found few rows in each.
 	if isCostly := isCostlyScan || buckets > fewBuckets && buckets*rowsPerBucket > examined || buckets > fewRows; !isCostly {
 		return
 	}

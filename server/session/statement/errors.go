@@ -154,6 +154,7 @@ func (r *Runner) WithCause(ctx context.Context, err error) error {
 		return err
 	}
 	code := sqlerr.Code(r.Translate(err))
+	// A call to another node reports the end of its context as if that node were unavailable.
 	hasEnded := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) && r.isHalted()
 	if code == sqlerr.QueryCanceled || code == sqlerr.CannotConnectNow && hasEnded {
 		return cause

@@ -152,6 +152,7 @@ func (r *Runner) tablesToPurge(p *Plan) (tables []*schema.Table) {
 		}
 		was, expired := before.TTL()
 		now, expires := after.TTL()
+		// Expired rows are stored until they are swept. They must not come back when the rule of expiry changes.
 		if expired && (readsRows || !expires || was.Unit != now.Unit || was.Zone != now.Zone || before.Columns[was.Column].ID != after.Columns[now.Column].ID) {
 			tables = append(tables, before)
 		}

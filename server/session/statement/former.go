@@ -11,6 +11,7 @@ import (
 func (ps *Plans) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
 	r := ps.runner
 	x := r.Tx.txn
+	// Only a transaction that keeps its snapshot can be older than a rewrite.
 	if x == nil || x.Snapshot.FixedTS() == 0 || p.DDL || st.inner {
 		return p, nil
 	}

@@ -64,11 +64,13 @@ const maxDelayedNotice = 8 << 10
 // Notice implements udf.Session.
 func (rs routineSession) Notice(n *sqlerr.Error) {
 	r := rs.runner
+	// Without a connection the notices cannot be sent early, so those beyond the limit are dropped.
 	if !r.wants(n) || r.replies == nil && len(r.notices) >= noticesMax {
 		return
 	}
 	r.notices = append(r.notices, n)
 	now := r.Engine.Clock()
+	// Notices are sent early if they take much memory, or if a long statement would keep the client waiting for them.
 	if len(r.notices) >= noticesMax || len(n.Message) > maxDelayedNotice || now.Sub(r.Routines.Clock()) > noticeDelay && now.Sub(r.flushed) > noticeDelay {
 		r.flushNotices()
 	}

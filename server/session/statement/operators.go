@@ -103,6 +103,7 @@ func (ps *Plans) mayKeep(q *op.Context) bool {
 	for i := range q.Params {
 		n += int64(len(q.Params[i].S))
 	}
+	// Only the parameters are long, and the statement runs inside a function.
 	if n > idleText && q.Text.Used() <= idleText && ps.runner.Tx.frame.outer != nil {
 		ps.restsLongParams = true
 		return true
@@ -129,6 +130,7 @@ func (ps *Plans) reuse(p *Plan, o operators) {
 	case !p.ran:
 		p.ran = true
 		return
+	// A large plan keeps its operators only if their memory counts against the session's quota.
 	case o.root == nil || !op.CanReuse(o.root), !p.isCharged && p.size() > idlePlan:
 		return
 	}

@@ -57,6 +57,7 @@ func (fw *Forwarder) Plan(st *Statement, params []vector.Datum) (f Forwardable, 
 		// A worker has neither the temporary tables of the session nor its seed.
 	case r.Temporary.made || r.random.IsRepeatable() || !st.IsWholeText && (st.End == 0 && !st.IsSQL || len(r.Backend.State().Query) > maxForwardedScript):
 		return f, false
+	// A worker would wait for the locks that this session holds, unless the transaction can be lent to it.
 	case r.Tx.alone && (r.Tx.txn != nil || r.Advisory.HoldsAny()) || !r.Tx.alone && !fw.mayLend():
 		return f, false
 	}
@@ -91,6 +92,7 @@ func (fw *Forwarder) mayLend() bool {
 	r := fw.runner
 	tx := &r.Tx.txState
 	switch {
+	// A kept snapshot, uncommitted DDL and pending drops exist only on this node.
 	case r.Tx.KeepsSnapshot() || tx.catalog != nil && !tx.catalog.Idle() || len(tx.drops) > 0 || tx.samples != nil || tx.behind:
 		return false
 	case r.Tx.foreign.HasModes() || r.Tx.triggers.HasModes():

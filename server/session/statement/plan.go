@@ -164,6 +164,7 @@ func (ps *Plans) planOver(st *Statement, view *catalog.View) (*Plan, error) {
 	if !isFirst && ps.isCurrent(st.LastPlan, key, definitions) {
 		return st.LastPlan, nil
 	}
+	// A text that the session has run before may have left its plan.
 	if p := st.repeated.planFor(st.ParamTypes); isFirst && p != nil && ps.isCurrent(p, key, definitions) {
 		r.Recorder.CountReusedPlan()
 		st.LastPlan, st.ParamTypes, st.literals = p, p.Params, r.ValuesNow()

@@ -49,6 +49,8 @@ func (r *Runner) isRepeatable(p *Plan) bool {
 		return false
 	}
 	x := p.footprint()
+	// A second attempt would take further numbers from a seeded generator, and its results would then differ from
+	// PostgreSQL's.
 	return x != nil && (!x.UsesRandom || !r.random.IsRepeatable()) && (x.Referring == nil || r.mayCheckAtCommit(x.Referring))
 }
 

@@ -37,6 +37,7 @@ func (r *Runner) checkNotReplaced(p *Plan) error {
 		for _, t := range tablesOf(r.Tx.View(), a) {
 			// A table or storage that is not committed is the transaction's own. The scans refuse a later Since themselves.
 			now := committed.TableByID(t.ID)
+			// Either the name now means another table than the one that was read, or the table has got other rows at once.
 			if now != nil && now.Storage() == t.Storage() && (first.hasLostName(now) || now.Since <= r.Tx.txn.Snapshot.FixedTS() && first.hasOtherRows(now)) {
 				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").
 					WithDetail("The rows of relation \"%s\" have been replaced since the snapshot was taken.", t.Name)

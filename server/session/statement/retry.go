@@ -109,6 +109,7 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 				continue
 			}
 		}
+		// A new transaction is invisible to the client only if nothing has committed, and the output can be withdrawn.
 		if err == nil || !isAutocommit || transactions == maxTransactionRestarts || r.isCommitted ||
 			!r.retryable(err) || !r.takeBackOutput(at, point) {
 			return err
@@ -173,6 +174,7 @@ func (r *Runner) takeBackOutput(at Level, point restartPoint) bool {
 	if at == serverLevel {
 		return true // the caller is told to forget them
 	}
+	// The rows of a client's statement can be withdrawn as long as they are still in the connection's buffer.
 	return !r.Tx.frame.hasDelivered && (at != ClientLevel || !r.Confirmation.hasLostReplies && r.replies.Rewind(point.replies))
 }
 

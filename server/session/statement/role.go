@@ -119,6 +119,7 @@ func (who *Identity) assume(scope settings.Scope, name, role string) error {
 	if role == who.user {
 		o = login
 	}
+	// SET ROLE NONE names no role.
 	if o == nil && (name != "role" || role != "none") {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "role \"%s\" does not exist", role)
 	}
@@ -164,6 +165,7 @@ func (who *Identity) configuredPath() []string {
 	path := who.runner.Vars.Values().SearchPath(a.Current.Name)
 	kept := make([]string, 0, len(path))
 	for _, name := range path {
+		// "$user" stands for nothing unless a schema has the role's name.
 		if name == a.Current.Name && a.View.Object(schema.NamespaceObject, "", name) == nil && name != "public" {
 			continue
 		}

@@ -196,6 +196,7 @@ func (r *Runner) FirstRow(ctx context.Context, p *Plan) (row []vector.Datum, err
 // again if the snapshot shows another catalog.
 func (r *Runner) PlanAtSnapshot(ctx context.Context, st *Statement) (*Plan, error) {
 	plan, err := r.Plans.ready(ctx, st)
+	// DDL holds the locks of what it changes, so its plan needs no such check.
 	for holds := false; err == nil && !plan.DDL && !holds; {
 		// Only the first snapshot of a transaction can be one of the shortcuts for autocommit.
 		planned, isOrdinary := plan.definitions, r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0

@@ -78,6 +78,7 @@ func (tx *Transaction) listedNumber() uint64 {
 // forgetIdleWriter follows each statement of the client. If the transaction has still neither written nor
 // taken a value of a sequence, it must not hold xmin back: a worker may stay in it for long after an empty poll.
 func (tx *Transaction) forgetIdleWriter() {
+	// An autocommit statement ends its transaction anyway. DDL counts as a write.
 	if tx.alone || tx.usesSequence || tx.catalog != nil && !tx.catalog.Idle() || tx.txn == nil || tx.txn.HasWrites() {
 		return
 	}

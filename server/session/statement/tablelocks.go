@@ -82,6 +82,7 @@ func appendPartitions(list []target, n physical.Node, m tablelock.Mode) []target
 // lockTargets comes before a plan's snapshot, so that a statement which waits for LOCK TABLE sees what the
 // holder commits. If the holder has changed a table, the snapshot shows that the plan is outdated.
 func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
+	// A plain EXPLAIN runs nothing, and a read-only transaction is about to refuse the statement.
 	if p.Plan == nil || !p.Writes && p.Locks == "" || p.Explain != nil && !p.Explain.Analyze || r.Tx.IsReadOnly() {
 		return nil
 	}

@@ -42,6 +42,7 @@ func (r *Runner) planValidation(ctx context.Context, st *Statement) (*Plan, erro
 		return nil, err
 	}
 	change, ok := p.Plan.(*physical.Change)
+	// If the tables have changed since their rows were checked, the statement checks them again under its lock.
 	if !ok || checked == nil || !slices.Equal(checked, r.validatedTables(p)) {
 		return r.beginWithoutExpired(ctx, st)
 	}
@@ -99,6 +100,7 @@ func (r *Runner) validateBesideWriters(ctx context.Context, st *Statement) (chec
 		if failure == nil {
 			failure = r.validateForeignKeys(ctx, p)
 		}
+		// A violation counts only if the next round finds the same versions of the tables.
 		if code := sqlerr.Code(failure); failure != nil && code != sqlerr.CheckViolation && code != sqlerr.ForeignKeyViolation {
 			return nil, failure
 		}
