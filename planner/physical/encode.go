@@ -1,6 +1,7 @@
 package physical
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,7 +19,8 @@ import (
 //
 //	version u8 | node
 //
-// The format follows from the Go types, so a new field needs no code here, but it changes the bytes.
+// The format follows from the Go types, so a new field needs no code here, but it changes the bytes;
+// see TestEncodeKeepsLayout.
 // A node is its kind as one byte, then its fields in the order of the struct; an
 // expression likewise. Numbers are varints (signed ones zigzag), and a string has its
 // length before it. A list has its length+1, or 0 for nil. A pointer is a boolean that says
@@ -51,7 +53,7 @@ func Decode(src []byte) (Node, error) {
 	if len(src) == 0 || src[0] != encodeVersion {
 		return nil, fmt.Errorf("%w: unknown version", ErrCorrupt)
 	}
-	c := &coder{buf: src[1:], reading: true}
+	c := &coder{buf: src[1:], reading: true, elements: uint64(len(src))}
 	var n Node
 	c.code(&n)
 	if len(c.buf) > 0 {
@@ -71,6 +73,8 @@ type coder struct {
 	reading bool
 	err     error
 	depth   int
+	// elements is how many more elements the lists of the input can have.
+	elements uint64
 	// tables and defs are those that have been coded, in the order of their numbers.
 	tables []*schema.Table
 	defs   []*types.Def
@@ -190,14 +194,15 @@ func (c *coder) nested(v reflect.Value, isOptional bool) {
 	c.depth--
 }
 
-// list codes a list that may be nil. Every element takes at least one byte, so
-// that a length cannot ask for more memory than the input has.
+// list codes a list that may be nil. Every element has at least one byte of its own. So all lists
+// together, however they nest, cannot ask for more elements than the input has bytes.
 func (c *coder) list(v reflect.Value) {
 	var n uint64
 	if !v.IsNil() {
 		n = uint64(v.Len()) + 1
 	}
-	if n = c.upTo(n, uint64(len(c.buf))); c.reading && n > 0 {
+	if n = c.upTo(n, c.elements+1); c.reading && n > 0 {
+		c.elements -= n - 1
 		v.Set(reflect.MakeSlice(v.Type(), int(n-1), int(n-1)))
 	}
 	for i := 0; i < v.Len() && c.err == nil; i++ {
@@ -352,9 +357,9 @@ func (c *coder) datum(d vector.Datum) vector.Datum {
 // numbered codes the number of p, which is 0 for nil. It calls define where a number first occurs.
 func numbered[T any](c *coder, known *[]*T, p *T, isOptional bool, define func(*T)) *T {
 	next := uint64(len(*known)) + 1
-	n := uint64(slices.Index(*known, p) + 1)
-	if n == 0 && p != nil {
-		n = next
+	var n uint64
+	if p != nil {
+		n = cmp.Or(uint64(slices.Index(*known, p)+1), next)
 	}
 	switch n = c.upTo(n, next); n {
 	case 0:

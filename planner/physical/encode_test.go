@@ -1,10 +1,12 @@
 package physical
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"os"
 	"reflect"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -460,6 +462,105 @@ func TestEncodeGolden(t *testing.T) {
 	}
 	require.NoError(t, err)
 	require.Equal(t, strings.TrimSpace(string(want)), hex.EncodeToString(Encode(n)))
+}
+
+// The bytes follow from the types, so the types that travel in fragments are fixed too. To change one is to
+// change the protocol between nodes.
+func TestEncodeKeepsLayout(t *testing.T) {
+	got := map[string]string{}
+	var visit func(typ reflect.Type) (name string)
+	visit = func(typ reflect.Type) string {
+		for typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice {
+			typ = typ.Elem()
+		}
+		hasOwnCode := typ == reflect.TypeFor[schema.Table]() || typ == reflect.TypeFor[types.Type]() || typ == reflect.TypeFor[vector.Datum]()
+		if typ.Kind() == reflect.Struct && !hasOwnCode {
+			var names []string
+			for f := range typ.Fields() {
+				if f.Tag != `plan:"-"` {
+					names = append(names, f.Name)
+					visit(f.Type)
+				}
+			}
+			got[typ.String()] = strings.Join(names, " ")
+		}
+		return typ.Name()
+	}
+	var kinds []string
+	for _, kind := range []int{1, 3, 5, 6, 7, 8, 9, 10, 12, 22, 23, 41, 42} {
+		kinds = append(kinds, visit(reflect.TypeOf(nodeKinds[kind])))
+	}
+	for _, kind := range exprKinds[1:] {
+		kinds = append(kinds, visit(reflect.TypeOf(kind)))
+	}
+	visit(reflect.TypeFor[types.Label]())
+	visit(reflect.TypeFor[types.Field]())
+	require.Equal(t, "Scan Input Filter Project Aggregate Join Sort Limit Gather DistinctOn Window PartitionTop Pieces "+
+		"Column Const Param Call And Or Not IsNull IsTruth Distinct In Case Coalesce Extreme", strings.Join(kinds, " "))
+	require.Equal(t, map[string]string{
+		"physical.Scan":         "Table Alias Columns Unread Decimals Runs Filter Path Coarse BucketLimit SeriesLimit FirstOf OnePerRun Sample Out",
+		"physical.Path":         "Guards Bounds Implied Times Lead Series Locators KeySpans Exact Index IndexSpans IsForMoments IsProbe EntryConds SkipLocked LockStrength Order",
+		"physical.KeyCond":      "Key Op Values Cond IsFed IsInexact",
+		"physical.ScanOrder":    "By Desc NullsFirst Skip Groups Wanted",
+		"physical.BucketLimit":  "Bucket Count",
+		"physical.SeriesLimit":  "Count Offset Desc IsDistinct",
+		"physical.Sample":       "System Percent Seed",
+		"physical.Field":        "Name Type",
+		"physical.Input":        "Out",
+		"physical.Filter":       "Input Conds",
+		"physical.Project":      "Input Exprs Out",
+		"physical.Aggregate":    "Input Keys Aggs Mode Out",
+		"physical.Agg":          "Func Args Distinct Filter T Order Direct",
+		"physical.Join":         "Kind Only Left Right LeftKeys RightKeys Residual Inequalities Feed Merge Asof LeftTime RightTime Out",
+		"physical.Inequality":   "Right Op Left",
+		"physical.Feed":         "Values Most",
+		"physical.FedValue":     "Param Value",
+		"physical.Sort":         "Input Keys Limit Count Offset Presorted Slices",
+		"physical.SortKey":      "Expr Desc NullsFirst",
+		"physical.Limit":        "Input Count Offset Ties",
+		"physical.Gather":       "Input",
+		"physical.DistinctOn":   "Input Keys Sorted",
+		"physical.Window":       "Input Partition Order Calls Out",
+		"physical.WindowCall":   "Func Args Filter Frame T",
+		"physical.Frame":        "Mode Start End Exclude",
+		"physical.FrameBound":   "Kind Offset",
+		"physical.PartitionTop": "Input Partition Order Count IsDense",
+		"physical.Pieces":       "Input Behind Ahead Edges IsForced",
+		"expr.Column":           "Index T",
+		"expr.Const":            "Value T",
+		"expr.Param":            "N T",
+		"expr.Call":             "Func Args T Pos",
+		"expr.And":              "Args",
+		"expr.Or":               "Args",
+		"expr.Not":              "X",
+		"expr.IsNull":           "X Not",
+		"expr.IsTruth":          "X Want Not",
+		"expr.Distinct":         "L R Eq Not",
+		"expr.In":               "X List Eq Not",
+		"expr.Case":             "Whens Else T",
+		"expr.When":             "Cond Then",
+		"expr.Coalesce":         "Args T",
+		"expr.Extreme":          "Max Args Less T",
+		"types.Label":           "Number Name",
+		"types.Field":           "Name Type",
+	}, got)
+}
+
+// Nested lists that each claim nearly all of the input must not get that much memory each.
+func TestDecodeBoundsMemory(t *testing.T) {
+	const size = 1 << 16
+	src := []byte{encodeVersion}
+	appendKind := Encode(&Append{})[1]
+	for range 200 {
+		src = binary.AppendUvarint(append(src, appendKind), size)
+	}
+	src = append(src, make([]byte, size)...)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := Decode(src)
+	runtime.ReadMemStats(&after)
+	require.ErrorIs(t, err, ErrCorrupt)
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(256*size))
 }
 
 // Any bytes decode or are ErrCorrupt; what decodes encodes to an equal plan.
