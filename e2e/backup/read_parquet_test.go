@@ -127,6 +127,12 @@ func TestReadParquet(t *testing.T) {
 		expect(t, "12|25", as+"SELECT count(*), min(n) FROM "+archived+" WHERE 100 / (n - 24) + 100 / (n - 23) > 0")
 		refuses(t, dsn, "row-level security", as+"SET row_security = off; SELECT n FROM "+archived)
 	})
+	run("an owner cannot name a folder", func(t *testing.T, _, folder string) {
+		psql(t, dsn, dropBefore(3), "CREATE ROLE neighbour", "CREATE TABLE own (ts timestamptz NOT NULL, n int) WITH (time_column = 'ts')",
+			"ALTER TABLE own OWNER TO neighbour", "SET ROLE neighbour", `ALTER TABLE own SET (archive_history = '{"folders": ["`+folder+`"]}')`)
+		require.NotEqual(t, folder, psql(t, dsn, archiveTo("own", filepath.Dir(folder), ", take_over => true")))
+		psql(t, dsn, "DROP TABLE own")
+	})
 	run("nothing but archives", func(t *testing.T, archived, folder string) {
 		psql(t, dsn, dropBefore(3))
 		refuses(t, dsn, "SQLSTATE", "SELECT * FROM read_parquet('"+folder+"/../fasti.public.cpu/*.parquet')")

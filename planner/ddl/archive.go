@@ -92,7 +92,10 @@ func (b *binder) setArchiveHistory(t *schema.Table, v *option) error {
 	if json.Unmarshal([]byte(v.text), &h) != nil {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"archive_history\"").At(v.pos)
 	}
-	t.ArchiveFolders = h.Folders
+	// archive_slices claims one of these folders. An owner could otherwise steer it to another table's archive, and then read that.
+	if b.IsSuperuser() {
+		t.ArchiveFolders = h.Folders
+	}
 	for i := range t.Columns {
 		t.Columns[i].Conversions = h.Columns[t.Columns[i].Name]
 	}
