@@ -97,6 +97,7 @@ func TestHoldLevelOfAggregatesAndPrivileges(t *testing.T) {
 		"CREATE AGGREGATE total(int) (SFUNC = plus, STYPE = int)", "GRANT MAINTAIN ON t TO top", "GRANT pg_maintain TO top",
 		"GRANT SELECT ON t TO pg_maintain", "ALTER TABLE t OWNER TO pg_maintain",
 		"ALTER TABLE t ADD a int, ADD NOT NULL a NOT VALID", "ALTER TABLE t SET (archive_history = '{}')",
+		"CREATE VIEW archived AS SELECT * FROM read_parquet('/archive/fasti.public.t/*.parquet')",
 		"GRANT top TO clerk WITH INHERIT TRUE", "REVOKE SET OPTION FOR top FROM clerk",
 	} {
 		_, err := conn.Exec(t.Context(), sql)

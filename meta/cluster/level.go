@@ -78,7 +78,8 @@ const (
 	LevelMaintain = 17
 	// LevelAggregates allows CREATE AGGREGATE. An earlier release would take the aggregate for a function.
 	LevelAggregates = 17
-	// LevelArchiveHistory lets a table record its archive's folders and conversions. An earlier release would forget them.
+	// LevelArchiveHistory lets a table record its archive's folders and conversions, and a view read an archive.
+	// An earlier release would forget them, and lacks read_parquet.
 	LevelArchiveHistory = 17
 	// LevelUnvalidatedNotNull allows NOT NULL … NOT VALID. An earlier release would take it for a CHECK.
 	LevelUnvalidatedNotNull = 17

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -91,6 +92,11 @@ func (b *Binder) archiveRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, e
 	}
 	if b.body != nil && b.body.object != nil && b.body.object.Function.Standard { // nothing would put it after its table in a dump
 		return nil, nil, sqlerr.NotSupported("read_parquet in a BEGIN ATOMIC or RETURN body").WithHint("Read a view there, or write the body as a string.").At(t.Pos)
+	}
+	if b.viewing.records() && b.body == nil {
+		if err := b.RequireLevel(cluster.LevelArchiveHistory, "read_parquet in a view"); err != nil {
+			return nil, nil, err
+		}
 	}
 	owner, err := b.archivedTable(folder, name)
 	if err == nil {
