@@ -452,7 +452,7 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 			t.Key, t.KeyName = keyed.Key, keyed.KeyName
 			t.OrderBy, t.OrderSource, t.OrderedKeys = nil, schema.OrderFromOption, false // its order is that of the key
 			for _, i := range t.Key {
-				t.Columns[i].NotNull = true
+				markNotNull(t, i)
 				b.altered.noNulls(i)
 			}
 		}, func() error { return keyFits(t, keyed.Key) })

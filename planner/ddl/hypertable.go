@@ -188,7 +188,7 @@ func checkChunkInterval(col schema.Column, interval *option) error {
 // an integer column.
 func (b *binder) makeHypertable(t *schema.Table, o *options) (err error) {
 	col := &t.Columns[t.Time]
-	col.NotNull = true
+	markNotNull(t, t.Time)
 	switch {
 	case o.slice != nil:
 	case t.UnitUnknown:

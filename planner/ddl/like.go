@@ -37,9 +37,10 @@ func (b *binder) likes(s *ast.CreateTable) (out *ast.CreateTable, from []likeCol
 				return nil, nil, nil, err
 			}
 			tables = append(tables, t)
-			for k := range t.Columns {
-				n.Columns = append(n.Columns, ast.ColumnDef{Pos: l.Pos, Name: t.Columns[k].Name})
-				from = append(from, likeColumn{&t.Columns[k], l.Include, t.Mapping.IsRecorded})
+			for _, c := range t.Columns {
+				c.NotNull = c.NotNull || t.UnvalidatedNotNull(c.ID) != nil // the new table has no rows
+				n.Columns = append(n.Columns, ast.ColumnDef{Pos: l.Pos, Name: c.Name})
+				from = append(from, likeColumn{&c, l.Include, t.Mapping.IsRecorded})
 			}
 			if l.Include&ast.LikeIndexes != 0 && len(t.PrimaryKey()) > 0 {
 				k := ast.Constraint{Pos: -1, Kind: "PRIMARY KEY"}
@@ -165,9 +166,8 @@ func likeChecks(t, src *schema.Table, include ast.LikeOptions) error {
 		if isTimeConstraint(k) {
 			continue // a copy of a hypertable is a plain table
 		}
-		if k.IsNotNull { // the new table has no rows
-			t.Columns[t.Column(src.Columns[src.ColumnByID(k.Columns[0])].Name)].NotNull = true
-			continue
+		if k.IsNotNull {
+			continue // it has come with its column
 		}
 		if HasConstraint(t, k.Name) {
 			return constraintTaken(t, k.Name)

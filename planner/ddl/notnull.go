@@ -40,6 +40,26 @@ func (b *binder) setNotNull(t *schema.Table, i int, name string) error {
 	return nil
 }
 
+// markNotNull makes column i NOT NULL for a key or a hypertable. That replaces a NOT NULL that is NOT VALID, because a
+// dump could not restore both. The caller checks the rows.
+func markNotNull(t *schema.Table, i int) {
+	col := &t.Columns[i]
+	if k := t.UnvalidatedNotNull(col.ID); k != nil {
+		col.NotNullName = cmp.Or(col.NotNullName, k.Name)
+		dropUnvalidatedNotNull(t, col.ID)
+	}
+	col.NotNull = true
+}
+
+// hasValidated reports whether k is a NOT NULL … NOT VALID of parent, and that column is NOT NULL in the partition t.
+func hasValidated(t, parent *schema.Table, k *schema.Check) bool {
+	if !k.IsNotNull {
+		return false
+	}
+	i := t.Column(parent.Columns[parent.ColumnByID(k.Columns[0])].Name)
+	return i >= 0 && t.Columns[i].NotNull
+}
+
 func dropUnvalidatedNotNull(t *schema.Table, id schema.ColumnID) {
 	t.Checks = slices.DeleteFunc(t.Checks, func(k schema.Check) bool { return k.IsNotNull && slices.Contains(k.Columns, id) })
 }

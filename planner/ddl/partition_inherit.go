@@ -27,7 +27,8 @@ func isRepeated(parent *schema.Table, a *ast.AlterAction) bool {
 	case "RENAME COLUMN", "DROP COLUMN", "SET DEFAULT", "DROP DEFAULT", "ALTER TYPE", "SET NOT NULL", "DROP NOT NULL", "SET EXPRESSION", "DROP EXPRESSION":
 		return true
 	case "RENAME CONSTRAINT", "VALIDATE CONSTRAINT":
-		return partition.CheckNamed(parent, a.Name) != nil
+		k := partition.CheckNamed(parent, a.Name)
+		return k != nil && !k.IsNotNull // a partition that has validated a NOT NULL has no such check
 	}
 	return false
 }
@@ -189,6 +190,9 @@ func (b *binder) inherit(c *bound.Change, st *bound.Statement, t, before, after 
 		}
 	}
 	for _, k := range after.Checks {
+		if hasValidated(t, after, &k) {
+			continue
+		}
 		if own := partition.CheckNamed(t, k.Name); own != nil && own.Text == k.Text && (k.NotValid || !own.NotValid) {
 			continue
 		} else if HasConstraint(t, k.Name) {
@@ -344,6 +348,7 @@ func columnMismatch(parent, t *schema.Table) string {
 func checkMismatch(parent, t *schema.Table) string {
 	for _, k := range parent.Checks {
 		switch own := partition.CheckNamed(t, k.Name); {
+		case hasValidated(t, parent, &k):
 		case own == nil:
 			return fmt.Sprintf("child table is missing constraint %q", k.Name)
 		case own.Text != k.Text || own.NotValid && !k.NotValid:

@@ -139,7 +139,7 @@ func (b *binder) addTimeFunction(c *Call, r *alterRows, d dimension) error {
 	if err != nil {
 		return resolve.WithoutPosition(err)
 	}
-	t.Columns[column].NotNull = true
+	markNotNull(t, column)
 	r.noNulls(column)
 	r.holds(timeConstraint, cond)
 	return nil
