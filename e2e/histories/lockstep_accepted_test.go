@@ -57,6 +57,17 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "A writer may queue behind a waiting `LOCK TABLE` or DDL for only a second.",
+		// A single node reports that wait, so the program goes on before the second is over. A cluster does not.
+		applies: func(_ *lockStep, d *divergence) bool {
+			const locksTable = `^(LOCK|CREATE INDEX|COMMENT|ALTER)`
+			first := d.released()
+			mayHold := func(name string) bool { return name != first && d.isInTransaction(name, locksTable) }
+			return *nodeCount > 1 && d.want() == waits && first != "" && first != d.session() && d.isInTransaction(first, locksTable) &&
+				forTable.MatchString(d.postgres[len(d.steps)-1]["cause "+d.session()]) && !slices.ContainsFunc(sessionNames, mayHold)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "DDL on a partitioned table waits for the serializable transactions that have read it.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			isReader := func(name string) bool {
@@ -172,6 +183,9 @@ var acceptedDifferences = []acceptedDifference{
 	{
 		page: "transactions.md", sentence: "A statement that waits for a table lock takes its snapshot after the wait",
 		applies: func(l *lockStep, d *divergence) bool {
+			if d.kind() == "answer" && d.hasLaterSnapshot(d.session()) {
+				return true
+			}
 			name := d.released()
 			return name != "" && forTable.MatchString(d.postgres[d.began(name)]["cause "+name]) && l.isAsAfterWait(d)
 		},
@@ -336,6 +350,16 @@ func (d *divergence) transaction(session string) (indexes []int) {
 	return indexes
 }
 
+// hasLaterSnapshot reports whether that transaction keeps one snapshot, for which an earlier statement has waited for a table.
+func (d *divergence) hasLaterSnapshot(session string) bool {
+	for _, i := range d.transaction(session) {
+		if !takesNoSnapshot.MatchString(d.steps[i].sql) {
+			return d.level(session) != "" && i < d.began(session) && forTable.MatchString(d.postgres[i]["cause "+session])
+		}
+	}
+	return false
+}
+
 // level returns the isolation level of that transaction, or "" for READ COMMITTED.
 func (d *divergence) level(session string) string {
 	indexes := d.transaction(session)
@@ -412,10 +436,11 @@ var (
 	// isStopped matches the answer of a statement that has not got a row lock.
 	isStopped = regexp.MustCompile(`^waits$|ERROR (55P03|40001)$`)
 	// forTable matches a result of causeQuery if the process waits for a table, and not for a row.
-	forTable     = regexp.MustCompile(`^\(\w+,\w+Lock\)`)
-	secondWrite  = regexp.MustCompile(`(INTO|UPDATE) jobs.* && .*(UPDATE jobs|INTO jobs[^&]* UPDATE SET)`)
-	firstColumns = regexp.MustCompile(`\(\d+,`)
-	endsFailure  = regexp.MustCompile(`^(COMMIT|ROLLBACK)`)
+	forTable        = regexp.MustCompile(`^\(\w+,\w+Lock\)`)
+	secondWrite     = regexp.MustCompile(`(INTO|UPDATE) jobs.* && .*(UPDATE jobs|INTO jobs[^&]* UPDATE SET)`)
+	firstColumns    = regexp.MustCompile(`\(\d+,`)
+	takesNoSnapshot = regexp.MustCompile(`^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|SET|LOCK)`)
+	endsFailure     = regexp.MustCompile(`^(COMMIT|ROLLBACK)`)
 )
 
 // TestAcceptedDifferencesAreInTheManual looks for each entry's sentence on its page, whatever the line breaks.

@@ -135,6 +135,8 @@ func (g *generator) draw(template string) (d drawn) {
 
 var (
 	writesOrLocks = regexp.MustCompile(`INSERT|UPDATE|DELETE|SHARE`)
+	// What a continuous aggregate examines depends on how far its background job has come.
+	readsRollup = regexp.MustCompile(`FROM (hourly|named)`)
 	// The plan decides how many rows a subquery in a condition locks, in PostgreSQL too.
 	innerLock = regexp.MustCompile(`FOR [A-Z ]+\)`)
 )
@@ -237,7 +239,7 @@ func compareWithPlain(d drawn, usual, plain *subject) string {
 		at := culprit(func(off string) bool { return slices.Equal(usual.observe(d, off), want) })
 		return fmt.Sprintf("%s\ngives %.500s\nbut with %s off %.500s", d, fmt.Sprint(got), at, fmt.Sprint(want))
 	}
-	if writesOrLocks.MatchString(d.sql) {
+	if writesOrLocks.MatchString(d.sql) || readsRollup.MatchString(d.sql) {
 		return ""
 	}
 	// The plain plan is often slow, so it is asked only if the optimized one is not cheap anyway.
