@@ -19,8 +19,9 @@ const (
 	// blocksInRange keeps blocks small for a sequence with few values, such as a smallserial.
 	blocksInRange = 4096
 	// A block that is used up within busyBlock is followed by one of twice the size. After one that
-	// lasted longer than idleBlock, the size falls back to minBlock.
-	busyBlock, idleBlock = 250 * time.Millisecond, 5 * time.Second
+	// lasted longer than idleBlock, the size falls back to minBlock. Each block costs a write on every node, and a
+	// broker may have a sequence for each of thousands of topics, so even a few values a second count as busy.
+	busyBlock, idleBlock = 20 * time.Second, 2 * time.Minute
 	// minPrune is the number of counters from which those of dropped sequences are forgotten.
 	minPrune = 1024
 )
