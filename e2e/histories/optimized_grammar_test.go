@@ -135,7 +135,6 @@ var workloads = withSeriesWorkloads(map[string][]string{
 	"forwarding":             {`!INSERT INTO seen VALUES (<number>, 1) ON CONFLICT (id) DO UPDATE SET n = 1 RETURNING *`},
 	"follower_reads":         {`!SELECT count(*) FROM jobs JOIN marks USING (id) WHERE id < <number>`},
 	"late_locks":             {`!UPDATE marks SET n = n WHERE id = <number> RETURNING n`},
-	"locks_as_read":          {`UPDATE jobs SET n = n + 1 WHERE id = <number> RETURNING n`},
 	"recent_snapshots":       {`SELECT n FROM jobs WHERE id = <number>`},
 	"provisional_statements": {`!UPDATE marks SET q = q WHERE id = <number>`},
 	"late_confirmation":      {`!DELETE FROM seen WHERE id = 0`},

@@ -69,7 +69,6 @@ const (
 	Forwarding
 	FollowerReads
 	LateLocks
-	LocksAsRead
 	RecentSnapshots
 	ProvisionalStatements
 	LateConfirmation
@@ -157,7 +156,6 @@ var list = [count]Entry{
 	Forwarding:            {"forwarding", Statement, "Runs a short statement on the node that leads its rows."},
 	FollowerReads:         {"follower_reads", Statement, "Lets a query read from the replicas on its own node, although others lead them."},
 	LateLocks:             {"late_locks", Statement, "Lets an autocommit statement lock its rows and check its keys at the commit."},
-	LocksAsRead:           {"locks_as_read", Statement, "Locks a single row in the request that reads it."},
 	RecentSnapshots:       {"recent_snapshots", Statement, "Lets an autocommit statement read below the commits that still wait for the disk."},
 	ProvisionalStatements: {"provisional_statements", Statement, "Lets an autocommit statement begin without a timestamp."},
 	LateConfirmation:      {"late_confirmation", Statement, "Confirms the leaders that a request has used only before its answer."},

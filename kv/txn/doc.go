@@ -134,9 +134,6 @@
 // began, the statement has hit a write conflict (it is "outdated"). From then on it only locks what
 // it would have written. The caller then calls Restart and runs the statement again.
 //
-// A statement that reads only one row, by its key, avoids that restart. Its scan locks the row, and
-// takes a new snapshot if the row has changed (keylock.go).
-//
 // In a cluster, the locks of a batch take one round trip if none has to wait (lock_gather.go), and bring
 // the columns that the statement is going to fetch (ExpectFetch).
 //

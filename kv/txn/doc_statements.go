@@ -152,14 +152,3 @@ package txn
 // take effect, so the revision has them.
 //
 // docs/benchmarks.md counts the resulting round trips.
-//
-// # Locking a row by its key
-//
-// Under READ COMMITTED, a statement in a transaction block reads its rows at R, locks them, and
-// restarts if one has changed since R. An UPDATE, DELETE or SELECT … FOR UPDATE whose only
-// condition is the whole primary key avoids the restart (txn.KeyLock). lock.ByKey says which plans
-// qualify. They read nothing else, and are certain to lock the row if it exists.
-//
-// The scan of such a statement finds the row at R and locks it at once. If the row has changed, the
-// scan takes a new R and reads the row again. The statement has used nothing of the old snapshot,
-// so this equals a restart. If the catalog has changed too, it does restart.

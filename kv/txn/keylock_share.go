@@ -73,6 +73,12 @@ func (rl *RowLocks) TryLockKey(ctx context.Context, tbl *schema.Table, key []vec
 	return len(row.Value) > 0, nil
 }
 
+// locksByKey reports whether the transaction may lock a row that none of its snapshots has read.
+func (rl *RowLocks) locksByKey() bool {
+	t := rl.txn
+	return t.Early && t.isolation == ReadCommitted && t.Snapshot.reads == nil && t.provisional == nil
+}
+
 // rowToLock returns the group and the locator of a key's row, and locks the table. The group is nil if the
 // row cannot be locked without a scan.
 func (rl *RowLocks) rowToLock(ctx context.Context, tbl *schema.Table, key []vector.Datum) (*route.Group, []byte) {

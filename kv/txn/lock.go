@@ -64,8 +64,6 @@ type RowLocks struct {
 	// inserted counts the keys that are locked for inserts.
 	inserted  int
 	statement statementLocks
-	// byKey is the state of a statement that locks its only row as it reads it.
-	byKey keyLocker
 }
 
 // lockedGroup is a group in which a transaction has locks, and the term they hold in.
@@ -312,10 +310,6 @@ func (k *locker) hasRoom(key []byte) bool {
 // add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
 // have changed, mvcc.Retract for a key that is only locked.
 func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
-	// The scan has locked this row already, as it read it.
-	if kind == mvcc.Lock && !index && k.w.t.RowLocks.byKey.covers(k, located{l, shard, key}) {
-		return nil
-	}
 	if len(k.w.route.merged) > 0 {
 		if err := k.w.awaitTrim(ctx, shard.Start); err != nil {
 			return err
@@ -391,13 +385,6 @@ func (db *DB) knowsLockPurposes() bool {
 // hasLockedRows reports whether leaders may be on other nodes, and all understand cluster.LevelLockedRows.
 func (db *DB) hasLockedRows() bool {
 	return db.shared() && db.opts.Cluster.View().Level() >= cluster.LevelLockedRows
-}
-
-func purposeOf(isWritten bool) rowlock.Purpose {
-	if isWritten {
-		return rowlock.ToWrite
-	}
-	return rowlock.ToHold
 }
 
 // lockAnswer is the outcome of a locker's request. Its results are those of locker.got after from.

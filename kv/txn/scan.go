@@ -30,8 +30,6 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 		return noRows{}, nil
 	case t.provisional.isConfined():
 		sc, err = t.provisional.openConfined(ctx, s)
-	case t.RowLocks.byKey.wanted != nil:
-		sc, err = t.RowLocks.byKey.scan(ctx, t.statement(), &s)
 	default:
 		sc, err = t.statement().open(ctx, &s)
 	}

@@ -152,7 +152,6 @@ func (t *Txn) Statement(ctx context.Context) error {
 	}
 	t.nesting.beginStatement()
 	t.Snapshot.query, t.Snapshot.nextQuery = t.Snapshot.nextQuery, nil
-	t.RowLocks.byKey = keyLocker{}
 	t.RowLocks.beginStatement()
 	for _, w := range t.tables {
 		clear(w.arbiters)
@@ -543,7 +542,7 @@ func (t *Txn) RollbackTo(m Mark) error {
 	if t.done {
 		return ErrDone
 	}
-	t.broken, t.outdated, t.RowLocks.byKey = nil, false, keyLocker{}
+	t.broken, t.outdated = nil, false
 	for i, l := range t.buffered.Buffers {
 		var at writebuf.Position
 		if i < len(m.ends) {

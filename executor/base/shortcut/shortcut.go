@@ -51,9 +51,6 @@ const (
 	// Provisional runs a statement that may be repeated, perhaps on another node and so without its session.
 	// One that adds references stays in its session.
 	Provisional = Planning | Defaults | Policies | References | SameStorage | Expiry
-	// LockAsRead locks a row as soon as its key is found. lock.ByKey looks for checks and triggers in
-	// the plan, which has only those that apply to the statement.
-	LockAsRead = Planning | Defaults | Policies | Triggers | References | Referrers | Routing | Ancestry | OwnNode | SameStorage
 )
 
 // feature is something that a table may have.

@@ -27,7 +27,7 @@ func TestEveryFieldHasRow(t *testing.T) {
 
 func TestRefusedShortcuts(t *testing.T) {
 	type table = schema.Table
-	shortcuts := map[string]Demands{"direct": DirectInsert, "load": DraftLoad, "keys": LateKeyCheck, "provisional": Provisional, "lock": LockAsRead}
+	shortcuts := map[string]Demands{"direct": DirectInsert, "load": DraftLoad, "keys": LateKeyCheck, "provisional": Provisional}
 	for i, c := range []struct {
 		change  func(*table)
 		refused string
@@ -51,7 +51,7 @@ func TestRefusedShortcuts(t *testing.T) {
 		{func(t *table) { t.History = 1 }, "load"},
 		{func(t *table) { t.Feed.Publications = []schema.Published{{Operations: schema.OpInsert}} }, "load"},
 		{func(t *table) { t.Indexes[0].State = schema.IndexBuilding }, "load"},
-		{func(t *table) { t.Indexes[0].Purpose = schema.TTLIndex }, "lock"},
+		{func(t *table) { t.Indexes[0].Purpose = schema.TTLIndex }, ""},
 	} {
 		tbl := &table{
 			Columns: []schema.Column{{Type: types.Of(types.Int8)}},

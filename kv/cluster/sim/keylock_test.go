@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
@@ -21,23 +20,6 @@ func (r *runner) begin(a action) error {
 	if r.follows && (a == readOne || a == readAll) {
 		r.x.Snapshot.ExpectQuery(&txn.Query{Tables: []*schema.Table{r.table}})
 	}
-	if !r.byKey || a != write && a != scribble {
-		return r.x.Statement(r.ctx)
-	}
-	return r.beginByKey()
-}
-
-func (r *runner) beginByKey() error {
-	b := r.node.up()
-	if b == nil {
-		return txn.ErrClosed
-	}
-	definitions := b.roles.catalog.View().DefinitionsRev()
-	lock := &txn.KeyLock{
-		Table: r.table, Strength: replica.NoKeyUpdate, IsWritten: true,
-		IsPlanCurrent: func() bool { return b.roles.catalog.View().DefinitionsRev() == definitions },
-	}
-	defer r.x.RowLocks.LockAsRead(lock)
 	return r.x.Statement(r.ctx)
 }
 
@@ -45,15 +27,13 @@ func (r *runner) beginByKey() error {
 func (w *world) writeByKey(n *node) (f fate, restarts int) {
 	f = w.transactAt(n, txn.ReadCommitted, true, func(r *runner) (fate, error) {
 		defer func() { restarts = r.restarts }()
-		r.byKey = true
 		return writeRow(1)(r)
 	})
 	return f, restarts
 }
 
-// whileWritten starts wait while a transaction of the heir has written row 1. That transaction then calls
-// beforeCommit, and commits.
-func (c troupe) whileWritten(wait, beforeCommit func()) {
+// whileWritten starts wait while a transaction of the heir has written row 1. That transaction then commits.
+func (c troupe) whileWritten(wait func()) {
 	var waiter sync.WaitGroup
 	defer waiter.Wait()
 	c.transactAt(c.heir, txn.ReadCommitted, true, func(r *runner) (fate, error) {
@@ -62,36 +42,19 @@ func (c troupe) whileWritten(wait, beforeCommit func()) {
 		}
 		waiter.Go(wait)
 		time.Sleep(50 * time.Millisecond)
-		beforeCommit()
 		return end(r.x.Commit(r.ctx))
 	})
 }
 
-// A statement that has waited for its row goes on with the new version, and does not restart (S1, S2).
+// A statement that has waited for its row restarts once, and goes on with the new version (S1, S2).
 func (c troupe) busyRow() {
 	for _, n := range []*node{c.leader, c.follower} {
 		f, restarts := committed, 0
-		c.whileWritten(func() { f, restarts = c.writeByKey(n) }, func() {})
+		c.whileWritten(func() { f, restarts = c.writeByKey(n) })
 		if c.isUndisturbed() {
 			require.Equal(c.t, committed, f)
-			require.Zero(c.t, restarts)
+			require.Equal(c.t, 1, restarts)
 		}
-	}
-}
-
-// It does restart if the catalog has changed during the wait.
-func (c troupe) busyRowAndCatalog() {
-	restarts := 1
-	c.whileWritten(func() { _, restarts = c.writeByKey(c.leader) }, func() {
-		by, b := c.heir.enterCoordinator()
-		defer by.users.Done()
-		tbl := schema.Table{Namespace: "public", Name: "other", Time: -1, Partitions: 1, Replicas: 1, Columns: c.meta.table.Columns}
-		_, err := b.roles.catalog.As(by.Coordinator).CreateTable(by.ctx, tbl)
-		require.NoError(c.t, err)
-		require.NoError(c.t, b.roles.oracle.Announce(by.ctx, b.roles.catalog.View().Rev()))
-	})
-	if c.isUndisturbed() {
-		require.Equal(c.t, 1, restarts)
 	}
 }
 
@@ -100,7 +63,7 @@ func (c troupe) missingRow() {
 	for i, n := range []*node{c.leader, c.follower} {
 		row, rival := byte(30+i), committed
 		c.transactAt(n, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-			err := r.beginByKey()
+			err := r.x.Statement(r.ctx)
 			if err == nil {
 				err = r.execute(row, readOne)
 			}
@@ -124,9 +87,7 @@ func (c troupe) outsider() *node {
 // A transaction that has only locked a row by its key does not commit after the lock's term (S6).
 func (c troupe) lockedInEarlierTerm() {
 	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-		forUpdate := &txn.KeyLock{Table: r.table, Strength: replica.Update, IsPlanCurrent: func() bool { return true }}
 		require.NoError(c.t, r.x.Statement(r.ctx))
-		r.x.RowLocks.LockAsRead(forUpdate)
 		require.NoError(c.t, r.execute(1, lock))
 		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
 		c.writeByKey(c.heir)

@@ -30,7 +30,7 @@ func (r *runner) lend(k byte, a action, after func(*runner)) error {
 		x.Locking = txn.Locking{Early: true, Timeout: 500 * time.Millisecond, Advisory: g.Advisory(0), Reliance: db.NewReliance()}
 		defer x.Advisory.Close()
 		defer x.Reliance.Close()
-		borrower := &runner{ctx: ctx, x: x, node: w.node(b.id), table: r.table, t: own, byKey: own.n%3 > 0}
+		borrower := &runner{ctx: ctx, x: x, node: w.node(b.id), table: r.table, t: own}
 		if borrower.statement(k, a) != nil {
 			return nil
 		}

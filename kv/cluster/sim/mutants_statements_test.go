@@ -128,15 +128,6 @@ var statementMutants = []mutant{
 	}},
 
 	// The rules of statements that lock a row by its key.
-	{"a scan keeps its snapshot although the locked row has changed", provisionalScenarios, []edit{
-		{"kv/txn/keylock.go", "t.outdated = false\n\tif err := t.Statement(ctx);", "t.outdated = false\n\tif err := ctx.Err();"},
-	}},
-	{"a scan takes a new snapshot under an outdated plan", provisionalScenarios, []edit{
-		{"kv/txn/keylock.go", "if !lock.IsPlanCurrent() {\n\t\tt.outdated", "if lock == nil {\n\t\tt.outdated"},
-	}},
-	{"a scan locks a key that has no row", provisionalScenarios, []edit{
-		{"kv/txn/internal/localscan/scan_row.go", "if len(s.value) == 0 {", "if s.locator == nil {"},
-	}},
 	{"a site locks a key that has no row", provisionalScenarios, []edit{
 		{"kv/txn/internal/remotescan/lock.go", "len(before.Value) == 0 || err != nil", "len(before.Value) < 0 || err != nil"},
 	}},

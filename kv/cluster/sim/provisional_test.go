@@ -212,7 +212,7 @@ func TestProvisionalScenarios(t *testing.T) {
 		for _, scenario := range []func(troupe){
 			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.newTerm,
 			troupe.concurrentQueries, troupe.deposedLeader, troupe.deposedSite, troupe.changedCatalog,
-			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow,
+			troupe.lateQuery, troupe.busyRow, troupe.missingRow,
 			troupe.lockedInEarlierTerm, troupe.lockedTable, troupe.keyLockedInEarlierTerm,
 			troupe.firstShard, troupe.changedShards,
 		} {

@@ -201,8 +201,7 @@ type runner struct {
 	node  *node // of the coordinator
 	table *schema.Table
 	t     *transaction
-	// byKey makes the statements that write lock their row as they read it. restarts counts all restarts.
-	byKey    bool
+	// restarts counts all restarts.
 	restarts int
 	// lends has other nodes run the statements, where they can.
 	lends bool
@@ -213,7 +212,7 @@ type runner struct {
 // try runs a random transaction. It uses each row in one step at most.
 func (r *runner) try(rng *rand.Rand) (fate, error) {
 	ctx := r.ctx
-	r.byKey, r.lends, r.follows = r.t.n%3 > 0, r.t.n%2 == 0, r.t.n%5 > 1
+	r.lends, r.follows = r.t.n%2 == 0, r.t.n%5 > 1
 	for i, k := range rng.Perm([]int{rows, rows, hotRows}[rng.IntN(3)])[:1+rng.IntN(4)] {
 		a := []action{readOne, lock, write, write, write}[rng.IntN(5)]
 		if i == 0 {

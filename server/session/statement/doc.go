@@ -38,8 +38,6 @@
 // In a cluster, an autocommit statement may skip the snapshot of step 1, and may run on the leader of
 // its group. Retry then has it confirmed before the client hears of an error (provisional.go).
 //
-// A statement that locks one row by its key takes that lock when its scan opens, and need not restart (keylock.go).
-//
 // Some statements cannot be repeated: COPY FROM, because the client sends its rows once; a statement
 // whose rows have reached the client or the body of a loop; and a procedure that has committed.
 //

@@ -181,12 +181,6 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if e.load != nil {
 		e.load.begin(q, from == FromClient && how.Lifetime == WithinRun, true)
 	}
-	// Only a statement with a snapshot of its own, which ends within this run, may lock a row as it reads it.
-	isOwnStatement := from&(FromClient|FromFunction) != 0 && req.Plan == nil && !req.KeepsSnapshot
-	if r.modeOf(e.Plan, ownsSnapshot.when(isOwnStatement && how.Lifetime == WithinRun && how.ReplaceTxn == nil)).locks == lockAsRead {
-		t.RowLocks.LockAsRead(e.Plan.keyLock)
-		defer t.RowLocks.LockAsRead(nil) // a key that is NULL opens no scan
-	}
 	return e.root.Open(q)
 }
 

@@ -46,8 +46,6 @@ type lockTiming uint8
 
 const (
 	lockAsWritten lockTiming = iota
-	// lockAsRead locks the only row when its scan opens; see txn.KeyLock.
-	lockAsRead
 	// lockAtCommit locks in the same request as the commit.
 	lockAtCommit
 )
@@ -67,8 +65,6 @@ const (
 
 	// runsToEnd means that the sink reads all rows, and holds those of a write until the commit.
 	runsToEnd
-	// ownsSnapshot means that the statement could restart at another snapshot, so its scan may move it to one.
-	ownsSnapshot
 	// onlyInserts and lastBatch are set by ExpectOnlyInserts and ExpectLastBatch.
 	onlyInserts
 	lastBatch
@@ -78,8 +74,6 @@ const (
 	needsTimestamp
 	// repeatable means that the cluster can run the plan provisionally, because a second run leaves no trace.
 	repeatable
-	// locksOneRow means that the plan is lock.Keyed.
-	locksOneRow
 	// onlyReads means that the plan neither writes nor locks rows, and that the cluster has followers for it.
 	onlyReads
 )
@@ -104,9 +98,6 @@ func chooseMode(f facts) mode {
 	m := mode{isRetried: f.has(retried), usesFollowers: f.has(onlyReads)}
 	if !f.has(alone) {
 		// Later statements build on this one, so it has to know at once that its rows and keys are its own.
-		if f.has(locksOneRow | ownsSnapshot) {
-			m.locks = lockAsRead
-		}
 		return m
 	}
 	m.locks = lockAtCommit
@@ -140,11 +131,9 @@ func (r *Runner) modeOf(p *Plan, known facts) mode {
 	f := known | r.txFacts() | runsToEnd.when(r.Tx.frame.delivery.runsToEnd(p)) |
 		hasRead.when(r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines) |
 		onlyReads.when(r.mayUseFollowers(p))
-	// The other facts take a walk through the plan, so they are gathered only where they can matter.
-	if off := r.Vars.Values().Off; !f.has(alone) {
-		f |= locksOneRow.when(r.keyLockOf(p) != nil && off.Use(optimization.LocksAsRead))
-	} else if !f.has(hasRead) {
-		f |= repeatable.when(r.isRepeatable(p) && off.Use(optimization.ProvisionalStatements))
+	// This fact takes a walk through the plan, so it is gathered only where it can matter.
+	if f.has(alone) && !f.has(hasRead) {
+		f |= repeatable.when(r.isRepeatable(p) && r.Vars.Values().Off.Use(optimization.ProvisionalStatements))
 	}
 	return chooseMode(f)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestChooseMode(t *testing.T) {
-	const autocommit, byKey = alone | retried | runsToEnd, locksOneRow | runsToEnd
+	const autocommit = alone | retried | runsToEnd
 	first := func(s snapshotSource) mode {
 		return mode{snapshot: s, locks: lockAtCommit, keys: txn.FirstKeysAtCommit, isRetried: true}
 	}
@@ -18,16 +18,12 @@ func TestChooseMode(t *testing.T) {
 		facts facts
 		want  mode
 	}{
-		{"in a block", runsToEnd | hasRead | ownsSnapshot, mode{locks: lockAsWritten}},
+		{"in a block", runsToEnd | hasRead, mode{locks: lockAsWritten}},
 		{"in a block, with a plan that could be provisional", runsToEnd | repeatable, mode{}},
-		{"in a block, by key", byKey | ownsSnapshot, mode{locks: lockAsRead}},
-		{"in a block, by key, at the caller's snapshot", byKey, mode{}},
-		{"in a block, by key, fetched in portions", locksOneRow, mode{}},
 		{"in a block, COPY", lastBatch, mode{}},
 		{"in a block, a write request", onlyInserts, mode{}},
 
 		{"autocommit", autocommit, first(recentSnapshot)},
-		{"autocommit, by key", autocommit | byKey | ownsSnapshot, first(recentSnapshot)},
 		{"autocommit, restarted", autocommit | repeatable | hasRead, first(newSnapshot)},
 		{"autocommit, AS OF SYSTEM TIME", autocommit | needsTimestamp, first(newSnapshot)},
 		{"autocommit, after LockEagerly", retried | runsToEnd | hasRead, mode{isRetried: true}},
@@ -47,10 +43,10 @@ func TestChooseMode(t *testing.T) {
 
 // Package txn relies on these rules, whatever the facts are.
 func TestModesAreSafe(t *testing.T) {
-	for f := range locksOneRow << 1 {
+	for f := range onlyReads << 1 {
 		m := chooseMode(f)
 		for rule, isBroken := range map[string]bool{
-			"the switch turns every shortcut off":              f.has(noShortcuts) && m != mode{},
+			"the switch turns every shortcut off":              f.has(noShortcuts) && m != mode{usesFollowers: f.has(onlyReads)},
 			"only a lone statement leaves locks to the commit": m.locks == lockAtCommit && !f.has(alone),
 			"keys are checked no later than they are locked":   m.keys != txn.KeysAtInsert && m.locks != lockAtCommit,
 			"an unchecked first batch can be retried":          m.keys == txn.FirstKeysAtCommit && !m.isRetried,

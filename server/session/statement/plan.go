@@ -90,9 +90,6 @@ type Plan struct {
 	// provisional is nil unless the plan may run provisionally. isAnalyzed says whether that is known yet.
 	provisional *footprint.Plan
 	isAnalyzed  bool
-	// keyLock is nil unless the plan locks one row by its key. knowsKeyLock says whether that is known yet.
-	keyLock      *txn.KeyLock
-	knowsKeyLock bool
 	// query is nil until asQuery needs it.
 	query *txn.Query
 	// targets is nil until lockTargets needs it.

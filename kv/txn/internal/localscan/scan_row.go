@@ -35,14 +35,6 @@ func (sn *Snapshot) NewRowScan(spec *read.Spec, codec *mvcc.Codec, locator, valu
 
 func (s *rowScan) Shards() (kept, known int) { return min(len(s.locator), 1), s.known }
 
-// Locator returns that of the row, or nil if there is no row.
-func (s *rowScan) Locator() []byte {
-	if len(s.value) == 0 {
-		return nil
-	}
-	return s.locator
-}
-
 func (s *rowScan) Small(int64) bool { return true }
 
 // LookedUp is Scan.LookedUp.
