@@ -43,8 +43,10 @@ var conflicts = [numModes]uint16{
 // conflicts reports whether two holders cannot have m and o at the same time.
 func (m Mode) conflicts(o Mode) bool { return conflicts[m]>>o&1 != 0 }
 
-// covers reports whether a holder of m need not take o.
-func (m Mode) covers(o Mode) bool { return conflicts[o]&^conflicts[m] == 0 }
+// covers reports whether a holder of m need not take o. ShareRowExclusive has the conflicts of Remap, but allows no change.
+func (m Mode) covers(o Mode) bool {
+	return conflicts[o]&^conflicts[m] == 0 && (m.AllowsChange() || !o.AllowsChange())
+}
 
 // AllowsChange reports whether a holder of m may change the table's definition.
 func (m Mode) AllowsChange() bool { return m >= AccessExclusive }

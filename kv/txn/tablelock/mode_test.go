@@ -12,6 +12,7 @@ func TestModesOfChanges(t *testing.T) {
 		for o := range numModes {
 			require.Equal(t, m.conflicts(o), o.conflicts(m), "%d, %d", m, o)
 			require.True(t, !m.AllowsChange() || !o.AllowsChange() || m.conflicts(o), "%d, %d", m, o)
+			require.True(t, m.AllowsChange() || !o.AllowsChange() || !m.covers(o), "%d, %d", m, o)
 		}
 		require.Equal(t, m.AllowsChange(), m.covers(RedefineParent) || m == Remap, "%d", m)
 	}
