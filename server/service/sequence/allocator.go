@@ -1,6 +1,7 @@
 package sequence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,6 +72,10 @@ type counter struct {
 	unused           run
 	blockSize        int64
 	reservedAt       time.Time
+	// altered is the version of an uncommitted ALTER SEQUENCE under which the counter has moved, or 0. unaltered is
+	// the position before that.
+	altered   uint32
+	unaltered catalog.Counter
 }
 
 // allocator hands out values during one term of the manager. It is safe for concurrent use.
@@ -111,7 +116,9 @@ func (a *allocator) use(ctx context.Context, o *schema.Object, f func(*counter, 
 		}
 		err := errClosed
 		if !a.closed.Load() {
-			err = f(c, o)
+			if err = a.followAlter(ctx, c, o); err == nil {
+				err = f(c, o)
+			}
 		}
 		<-c.lock
 		if !errors.Is(err, catalog.ErrChanged) {
@@ -119,6 +126,41 @@ func (a *allocator) use(ctx context.Context, o *schema.Object, f func(*counter, 
 		}
 		outdated = err
 	}
+}
+
+// followAlter keeps an ALTER SEQUENCE that is rolled back from making the sequence repeat values. Its transaction may
+// have moved the counter backwards, for example with a negative INCREMENT. Other sessions wait for that transaction, so
+// a request with an earlier version shows that it has been rolled back.
+func (a *allocator) followAlter(ctx context.Context, c *counter, o *schema.Object) error {
+	committed := a.store.Object(o.ID)
+	if committed == nil || committed.Sequence == nil {
+		return nil
+	}
+	if c.altered <= committed.Version {
+		c.altered = 0
+	}
+	was, s := committed.Sequence, o.Sequence
+	begins := c.altered == 0 && o.Version > committed.Version && (!sameValues(was, s) || was.Cycle != s.Cycle)
+	if !begins && o.Version >= c.altered {
+		return nil
+	}
+	at, err := a.positionOf(ctx, c, o)
+	if err != nil {
+		return err
+	}
+	if begins {
+		c.altered, c.unaltered = o.Version, at
+		return nil
+	}
+	// The counter only ever goes forward here, so a request of a node that is merely behind cannot cause duplicates.
+	if ahead := cmp.Compare(at.Last, c.unaltered.Last) * cmp.Compare(s.Increment, 0); ahead < 0 || ahead == 0 && !at.Used {
+		c.forget()
+		if err := a.store.MoveCounter(ctx, o, func(catalog.Counter, bool) (catalog.Counter, error) { return c.unaltered, nil }); err != nil {
+			return err
+		}
+	}
+	c.altered = 0
+	return nil
 }
 
 func (a *allocator) counter(id counterID) *counter {
@@ -212,17 +254,21 @@ func (a *allocator) set(ctx context.Context, o *schema.Object, to catalog.Counte
 // position returns where a sequence stands. The block of a manager that crashed counts as used.
 func (a *allocator) position(ctx context.Context, o *schema.Object) (at catalog.Counter, err error) {
 	err = a.use(ctx, o, func(c *counter, o *schema.Object) error {
-		if c.object != nil {
-			at = c.position
-			return nil
-		}
-		stored, ok, err := a.store.Counter(ctx, o)
-		if at = stored; !ok {
-			at = catalog.Counter{Last: o.Sequence.Restart}
-		}
+		at, err = a.positionOf(ctx, c, o)
 		return err
 	})
 	return at, err
+}
+
+func (a *allocator) positionOf(ctx context.Context, c *counter, o *schema.Object) (catalog.Counter, error) {
+	if c.object != nil {
+		return c.position, nil
+	}
+	stored, ok, err := a.store.Counter(ctx, o)
+	if !ok {
+		stored = catalog.Counter{Last: o.Sequence.Restart}
+	}
+	return stored, err
 }
 
 // close refuses further requests, and returns unused values to the metadata store until ctx ends.

@@ -97,6 +97,35 @@ func TestHistories(t *testing.T) {
 	}
 }
 
+// An ALTER SEQUENCE under which the counter has gone backwards counts only if it commits.
+func TestAlterThatIsRolledBack(t *testing.T) {
+	for _, c := range []struct {
+		change                        func(*schema.Sequence)
+		during, ifCommitted, ifUndone int64
+	}{
+		{func(s *schema.Sequence) { s.Increment = -1 }, 4, 3, 6},
+		{func(s *schema.Sequence) { s.Max, s.Cycle = 5, true }, 1, 2, 6},
+	} {
+		for isCommitted, want := range map[bool]int64{true: c.ifCommitted, false: c.ifUndone} {
+			store := newStore(1000)
+			a := newAllocator(store, stoppedClock)
+			next := func(o *schema.Object, n int64) int64 {
+				values, err := a.next(t.Context(), o, n)
+				require.NoError(t, err)
+				return values.first
+			}
+			next(store.object, 5)
+			uncommitted := *store
+			uncommitted.alter(c.change)
+			require.Equal(t, c.during, next(uncommitted.object, 1))
+			if isCommitted {
+				store.object = uncommitted.object
+			}
+			require.Equal(t, want, next(store.object, 1))
+		}
+	}
+}
+
 func TestBlockSize(t *testing.T) {
 	// lost takes values one by one, and returns how many a crash would lose and how many writes it took.
 	lost := func(maxValue, values int64, pause time.Duration) (int64, int) {
