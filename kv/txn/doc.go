@@ -19,7 +19,7 @@
 // the rest, as in t.Snapshot.ReadTS.
 //
 //   - [Snapshot] says what a statement sees (snapshot.go, export.go, hold.go, since.go).
-//   - [RowLocks] keeps track of row locks (lock.go, lock_order.go, keylock.go).
+//   - [RowLocks] keeps track of row locks (lock.go, lock_order.go, keylock_share.go).
 //   - [Committer] runs the commit protocol (commit.go, publish.go, validate.go).
 //   - [Loans] lends the transaction to another node (loan.go, loan_codec.go).
 //

@@ -21,7 +21,7 @@ import (
 func TestExpire(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
 	tbl := e.table(func(s *schema.Table) {
-		s.Key = []int{0, 1}
+		s.Key, s.Zone = []int{0, 1}, "UTC"
 		s.Indexes = []schema.Index{{ID: 7, Name: "v", Keys: []schema.IndexKey{{Column: 3}}, State: schema.IndexReady}}
 	})
 	const first, slices = 50, 300 // the slice of 2000-01-01 stays
