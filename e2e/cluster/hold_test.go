@@ -88,17 +88,19 @@ func requireLevel16Refused(t *testing.T, s *fastitest.Server) {
 
 // While the level is held, nothing is stored that the previous release would misread as a function or as a wider privilege.
 func TestHoldLevelOfAggregatesAndPrivileges(t *testing.T) {
-	conn := fastitest.Start(t, "--in-memory", "--hold-level").Connect(t)
+	conn := fastitest.Start(t, "--data", t.TempDir(), "--hold-level").Connect(t)
 	_, err := conn.Exec(t.Context(), `CREATE ROLE top; CREATE ROLE clerk; GRANT top TO clerk WITH INHERIT TRUE, SET TRUE; ALTER ROLE clerk NOINHERIT;
 		ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO top; CREATE TABLE t (); GRANT ALL ON t TO clerk;
-		CREATE TABLE cpu (ts timestamptz NOT NULL); ALTER TABLE cpu SET (archive = '/archive');
+		CREATE TABLE cpu (ts timestamptz NOT NULL);
 		CREATE FUNCTION plus(int, int) RETURNS int RETURN $1 + $2`)
 	require.NoError(t, err)
+	var folder string
+	require.NoError(t, conn.QueryRow(t.Context(), "SELECT fasti.archive_slices('cpu', '"+t.TempDir()+"')").Scan(&folder))
 	for _, sql := range []string{
 		"CREATE AGGREGATE total(int) (SFUNC = plus, STYPE = int)", "GRANT MAINTAIN ON t TO top", "GRANT pg_maintain TO top",
 		"GRANT SELECT ON t TO pg_maintain", "ALTER TABLE t OWNER TO pg_maintain",
 		"ALTER TABLE t ADD a int, ADD NOT NULL a NOT VALID", "ALTER TABLE t SET (archive_history = '{}')",
-		"CREATE VIEW archived AS SELECT * FROM read_parquet('/archive/fasti.public.cpu/*.parquet')",
+		"CREATE VIEW archived AS SELECT * FROM read_parquet('" + folder + "/*.parquet')",
 		"GRANT top TO clerk WITH INHERIT TRUE", "REVOKE SET OPTION FOR top FROM clerk",
 	} {
 		_, err := conn.Exec(t.Context(), sql)
