@@ -119,7 +119,7 @@ func (g granting) add(role, member *schema.Object, options ast.MembershipOptions
 		r.Members = append(r.Members, schema.Member{Role: role.ID, Grantor: g.grantorOf(role)})
 		return g.setOptions(r, &r.Members[len(r.Members)-1], options)
 	}
-	m, before := &r.Members[i], r.Members[i]
+	m, before, namesAdmin := &r.Members[i], r.Members[i], options.Admin != nil
 	if g.isSecondGrantor(before) {
 		// PostgreSQL keeps both grants, and the member has each option that either one gives.
 		options = ast.MembershipOptions{
@@ -127,6 +127,10 @@ func (g granting) add(role, member *schema.Object, options ast.MembershipOptions
 			Inherit: new(r.Inherits(before) || *cmp.Or(options.Inherit, &r.Inherit)),
 			Set:     new(!m.DeniesSet || *cmp.Or(options.Set, new(true))),
 		}
+	}
+	// A superuser's grant depends on nobody. But it must not free an ADMIN option that only the earlier grantor has given.
+	if privilege.Superuser(g.View(), g.grantor) && !privilege.Superuser(g.View(), m.Grantor) && (!m.Admin || namesAdmin) {
+		m.Grantor = g.grantor
 	}
 	err := g.setOptions(r, m, options)
 	if *m == before {

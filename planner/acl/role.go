@@ -322,7 +322,8 @@ func (b *binder) dropRole(s *ast.Drop) (*bound.Statement, error) {
 				WithDetail("%s", strings.Join(lines, "\n"))
 		}
 	}
-	// Memberships go with either side.
+	// Memberships go with either side. Those that a role has only granted stay, as in earlier releases, and show the first
+	// superuser as their grantor. PostgreSQL refuses the drop instead.
 	for _, o := range c.View.Objects(schema.RoleObject) {
 		gone := func(m schema.Member) bool { return slices.Contains(c.Plan.Change.Drop, m.Role) }
 		if !slices.Contains(c.Plan.Change.Drop, o.ID) && slices.ContainsFunc(o.Role.Members, gone) {
