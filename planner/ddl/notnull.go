@@ -51,13 +51,18 @@ func markNotNull(t *schema.Table, i int) {
 	col.NotNull = true
 }
 
-// hasValidated reports whether k is a NOT NULL … NOT VALID of parent, and that column is NOT NULL in the partition t.
-func hasValidated(t, parent *schema.Table, k *schema.Check) bool {
+// declaresNotNull reports whether column i has a NOT NULL, which may be NOT VALID.
+func declaresNotNull(t *schema.Table, i int) bool {
+	return t.Columns[i].NotNull || t.UnvalidatedNotNull(t.Columns[i].ID) != nil
+}
+
+// hasOwnNotNull reports whether k is a NOT NULL … NOT VALID of parent, and the partition t has a NOT NULL of any name on that column.
+func hasOwnNotNull(t, parent *schema.Table, k *schema.Check) bool {
 	if !k.IsNotNull {
 		return false
 	}
 	i := t.Column(parent.Columns[parent.ColumnByID(k.Columns[0])].Name)
-	return i >= 0 && t.Columns[i].NotNull
+	return i >= 0 && declaresNotNull(t, i)
 }
 
 func dropUnvalidatedNotNull(t *schema.Table, id schema.ColumnID) {
@@ -72,7 +77,7 @@ func (b *binder) addUnvalidatedNotNull(t *schema.Table, k ast.Constraint) error 
 	}
 	col := &t.Columns[i]
 	name := NotNullName(t, col)
-	if col.NotNull || t.UnvalidatedNotNull(col.ID) != nil {
+	if declaresNotNull(t, i) {
 		if k.Name == "" || k.Name == name {
 			return nil
 		}

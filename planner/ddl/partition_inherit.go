@@ -190,7 +190,7 @@ func (b *binder) inherit(c *bound.Change, st *bound.Statement, t, before, after 
 		}
 	}
 	for _, k := range after.Checks {
-		if hasValidated(t, after, &k) {
+		if hasOwnNotNull(t, after, &k) {
 			continue
 		}
 		if own := partition.CheckNamed(t, k.Name); own != nil && own.Text == k.Text && (k.NotValid || !own.NotValid) {
@@ -348,7 +348,7 @@ func columnMismatch(parent, t *schema.Table) string {
 func checkMismatch(parent, t *schema.Table) string {
 	for _, k := range parent.Checks {
 		switch own := partition.CheckNamed(t, k.Name); {
-		case hasValidated(t, parent, &k):
+		case hasOwnNotNull(t, parent, &k):
 		case own == nil:
 			return fmt.Sprintf("child table is missing constraint %q", k.Name)
 		case own.Text != k.Text || own.NotValid && !k.NotValid:

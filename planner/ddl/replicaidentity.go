@@ -21,7 +21,7 @@ func (b *binder) setReplicaIdentity(st *bound.Statement, t *schema.Table, a *ast
 		return err
 	}
 	for _, o := range ordinals {
-		if !t.Columns[o].NotNull {
+		if !declaresNotNull(t, o) {
 			return sqlerr.New(sqlerr.WrongObjectType, "index \"%s\" cannot be used as replica identity because column \"%s\" is nullable", a.Name, t.Columns[o].Name)
 		}
 		t.Feed.IdentityKey = append(t.Feed.IdentityKey, t.Columns[o].ID)
@@ -52,7 +52,7 @@ func identityOrdinals(t *schema.Table, index string) ([]int, error) {
 func checkIdentityNotNull(t *schema.Table) error {
 	if t.Feed.Identity == schema.ReplicaIndex {
 		for _, o := range t.IdentityKey() {
-			if !t.Columns[o].NotNull {
+			if !declaresNotNull(t, o) {
 				return sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" is in index used as replica identity", t.Columns[o].Name)
 			}
 		}
