@@ -258,8 +258,7 @@ func TestCopiesLeaveTheArchiveAlone(t *testing.T) {
 	psql(t, restored, "ALTER TABLE cpu ADD later int")
 	require.Equal(t, "144|0", psql(t, restored, "SELECT count(n), count(later)"+archived))
 	psql(t, restored, "ALTER TABLE cpu RENAME n TO secret", "ALTER TABLE cpu RENAME later TO n")
-	refuses(t, restored, "may have been renamed", "SELECT count(secret)"+archived)
-	refuses(t, restored, "may have been renamed", "SELECT count(n)"+archived)
+	require.Equal(t, "144|0", psql(t, restored, "SELECT count(secret), count(n)"+archived))
 	require.Equal(t, "144", psql(t, restored, "SELECT count(ts)"+archived))
 	psql(t, restored, "ALTER TABLE cpu DROP n", "ALTER TABLE cpu RENAME secret TO n")
 

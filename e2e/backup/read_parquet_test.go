@@ -77,6 +77,26 @@ func TestReadParquet(t *testing.T) {
 		psql(t, dsn, "ALTER TABLE cpu ALTER n TYPE int USING n * 1000")
 		refuses(t, dsn, "42804", "SELECT n FROM "+archived)
 	})
+	run("two changes of type", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, "ALTER TABLE cpu ADD a numeric(10, 2) DEFAULT 1.75, ADD b numeric(5, 2) DEFAULT 1.75, ADD s text, ADD i int DEFAULT 1",
+			"UPDATE cpu SET s = '007'", dropBefore(2),
+			"ALTER TABLE cpu ALTER a TYPE int, ALTER b TYPE numeric(5, 0), ALTER s TYPE int USING s::int, ALTER i TYPE numeric(5, 2), ALTER n TYPE bigint")
+		expect(t, "2|7|1.00", "SELECT DISTINCT b, s, i FROM "+archived)
+		psql(t, dsn, "ALTER TABLE cpu ALTER a TYPE numeric(10, 2), ALTER b TYPE numeric, ALTER s TYPE text, ALTER i TYPE text, ALTER n TYPE float8")
+		for _, column := range []string{"a", "b", "s", "i"} {
+			refuses(t, dsn, "42804", "SELECT "+column+" FROM "+archived)
+		}
+		expect(t, "276", "SELECT sum(n) FROM "+archived)
+	})
+	run("a table without the history", func(t *testing.T, archived, folder string) {
+		psql(t, dsn, dropBefore(2))
+		history := psql(t, dsn, "SELECT option_value FROM pg_class, pg_options_to_table(reloptions) WHERE oid = 'cpu'::regclass AND option_name = 'archive_history'")
+		set := "ALTER TABLE cpu SET (archive_history = '" + history + "')"
+		psql(t, dsn, "DROP TABLE cpu", "CREATE TABLE cpu (ts timestamptz NOT NULL, n int) WITH (time_column = 'ts')", archiveTo("cpu", filepath.Dir(folder)),
+			"CREATE ROLE heir", "ALTER TABLE cpu OWNER TO heir", "SET ROLE heir", set)
+		refuses(t, dsn, "42804", "SELECT n FROM "+archived)
+		expect(t, "276", set, "SELECT sum(n) FROM "+archived)
+	})
 	run("a drop after the snapshot", func(t *testing.T, archived, _ string) {
 		psql(t, dsn, dropBefore(2))
 		conn, err := pgconn.Connect(t.Context(), dsn)
@@ -168,9 +188,12 @@ func TestRestoredTableFindsItsArchive(t *testing.T) {
 	fastitest.Need(t, "pg_dump", "psql")
 	fastitest.Parallel(t)
 	dsn, first, backups := startNode(t), t.TempDir(), t.TempDir()
-	psql(t, dsn, createCPU, "CREATE TYPE mood AS ENUM ('sad')", "ALTER TABLE cpu ADD m mood DEFAULT 'sad', ADD unit int DEFAULT 1")
+	psql(t, dsn, createCPU, "CREATE TYPE mood AS ENUM ('sad')", "ALTER TABLE cpu ADD m mood DEFAULT 'sad', ADD unit int DEFAULT 1, ADD price int DEFAULT 2, ADD x int DEFAULT 3")
 	folder := psql(t, dsn, archiveTo("cpu", first))
-	psql(t, dsn, dropBefore(3), "ALTER TYPE mood RENAME VALUE 'sad' TO 'low'", "ALTER TABLE cpu ALTER unit TYPE int USING unit * 1000",
+	psql(t, dsn, "ALTER TABLE cpu ADD price_new int DEFAULT 4, ADD y int DEFAULT 5, ADD again int DEFAULT 6", dropBefore(3),
+		"ALTER TABLE cpu DROP price, DROP again", "ALTER TABLE cpu RENAME price_new TO price", "ALTER TABLE cpu ADD again int",
+		"ALTER TABLE cpu RENAME x TO z", "ALTER TABLE cpu RENAME y TO x", "ALTER TABLE cpu RENAME z TO y")
+	psql(t, dsn, "ALTER TYPE mood RENAME VALUE 'sad' TO 'low'", "ALTER TABLE cpu ALTER unit TYPE int USING unit * 1000",
 		"CREATE VIEW a_view AS SELECT n, m FROM read_parquet('"+folder+"/*.parquet')",
 		"CREATE MATERIALIZED VIEW a_total AS SELECT count(*), min(m) FROM a_view", "CREATE MATERIALIZED VIEW a_copy AS TABLE a_total",
 		"ALTER TABLE cpu RENAME TO other", "CREATE SCHEMA moved", "ALTER TABLE other SET SCHEMA moved",
@@ -187,6 +210,7 @@ func TestRestoredTableFindsItsArchive(t *testing.T) {
 		refuses(t, dsn, "no superuser has called", "TABLE a_view")
 		require.Equal(t, folder, psql(t, dsn, archiveTo("moved.other", first, ", take_over => true")))
 		require.Equal(t, "48|low", psql(t, dsn, "REFRESH MATERIALIZED VIEW a_total", "TABLE a_total"))
+		require.Equal(t, "4|5|3|", psql(t, dsn, "SELECT DISTINCT price, x, y, again FROM read_parquet('"+folder+"/*.parquet')"))
 		refuses(t, dsn, "42804", "SELECT unit FROM read_parquet('"+folder+"/*.parquet')")
 	}
 }

@@ -223,12 +223,15 @@ func (col *Column) fields(c *codec) {
 	}
 	c.text(281, &col.SentAs)
 	repeated(c, 250, &col.Conversions, (*Conversion).fields)
+	c.text(251, &col.ArchiveKey)
 }
 
 func (v *Conversion) fields(c *codec) {
 	c.text(1, &v.Zone)
 	c.text(2, &v.From)
 	c.text(3, &v.To)
+	c.flag(4, &v.IsCast)
+	c.flag(5, &v.IsExact)
 }
 
 // typeOID is the OID of a user's type or domain, if there is one.

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 
@@ -92,6 +93,9 @@ type Column struct {
 	SentAs string
 	// Conversions lists what DDL has done to the values since the table got an archive, oldest first.
 	Conversions []Conversion
+	// ArchiveKey identifies the column in archived files. Unlike the ID, it survives a dump, and two copies of a table
+	// never give the same one to the columns that they add.
+	ArchiveKey string
 }
 
 // Conversion is a change of a column's values, which archived files have missed. The zero value is one that cannot be
@@ -102,7 +106,13 @@ type Conversion struct {
 	// From and To are the labels of ALTER TYPE … RENAME VALUE, which always differ.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
+	// IsCast marks a cast that is repeated by reading the text of a value as the new type. One that IsExact keeps that text.
+	IsCast  bool `json:"cast,omitempty"`
+	IsExact bool `json:"exact,omitempty"`
 }
+
+// FirstArchiveKey returns the ArchiveKey of a column that had none when its table began to write files of that origin.
+func FirstArchiveKey(origin string, id ColumnID) string { return fmt.Sprint(origin, "/", id) }
 
 // Identity says whether and how a column is an identity column.
 type Identity uint8

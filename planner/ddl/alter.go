@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"cmp"
+	"crypto/rand"
 	"slices"
 	"strings"
 
@@ -547,6 +548,9 @@ func (b *binder) addColumn(c *bound.Change, st *bound.Statement, t *schema.Table
 		return err
 	}
 	col.ID = t.NextColumn()
+	if b.keepsArchiveHistory(t) {
+		col.ArchiveKey = rand.Text()
+	}
 	t.Columns = append(t.Columns, col)
 	i := len(t.Columns) - 1
 	if err := b.columnValue(c, t, i, d); err != nil {

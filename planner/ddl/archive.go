@@ -59,6 +59,11 @@ func (b *binder) archiveSlices(c *Call) (*bound.Statement, error) {
 	if b.keepsArchiveHistory(t) && !slices.Contains(t.ArchiveFolders, c.Folder) {
 		t.ArchiveFolders = append(t.ArchiveFolders, c.Folder)
 	}
+	for i := range t.Columns {
+		if col := &t.Columns[i]; col.ArchiveKey == "" && b.keepsArchiveHistory(t) {
+			col.ArchiveKey = schema.FirstArchiveKey(c.Origin, col.ID)
+		}
+	}
 	return c.answer(change, vector.NullDatum), nil
 }
 
@@ -71,16 +76,20 @@ func (b *binder) keepsArchiveHistory(t *schema.Table) bool {
 type archiveHistory struct {
 	Folders []string                       `json:"folders,omitempty"`
 	Columns map[string][]schema.Conversion `json:"columns,omitempty"`
+	Keys    map[string]string              `json:"keys,omitempty"`
 }
 
 func archiveHistoryText(t *schema.Table) (string, bool) {
-	h := archiveHistory{Folders: t.ArchiveFolders, Columns: map[string][]schema.Conversion{}}
+	h := archiveHistory{Folders: t.ArchiveFolders, Columns: map[string][]schema.Conversion{}, Keys: map[string]string{}}
 	for _, c := range t.Columns {
+		if c.ArchiveKey != "" {
+			h.Keys[c.Name] = c.ArchiveKey
+		}
 		if len(c.Conversions) > 0 {
 			h.Columns[c.Name] = c.Conversions
 		}
 	}
-	if len(h.Folders)+len(h.Columns) == 0 {
+	if len(h.Folders)+len(h.Columns)+len(h.Keys) == 0 {
 		return "", false
 	}
 	text, err := json.Marshal(h)
@@ -93,8 +102,12 @@ func (b *binder) setArchiveHistory(t *schema.Table, v *option) error {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"archive_history\"").At(v.pos)
 	}
 	// archive_slices claims one of these folders. An owner could otherwise steer it to another table's archive, and then read that.
+	// Likewise, a key could give a column the values of a dropped one.
 	if b.IsSuperuser() {
 		t.ArchiveFolders = h.Folders
+		for i := range t.Columns {
+			t.Columns[i].ArchiveKey = h.Keys[t.Columns[i].Name]
+		}
 	}
 	for i := range t.Columns {
 		t.Columns[i].Conversions = h.Columns[t.Columns[i].Name]
@@ -105,12 +118,12 @@ func (b *binder) setArchiveHistory(t *schema.Table, v *option) error {
 func clearArchiveHistory(t *schema.Table, _ bool) {
 	t.ArchiveFolders = nil
 	for i := range t.Columns {
-		t.Columns[i].Conversions = nil
+		t.Columns[i].Conversions, t.Columns[i].ArchiveKey = nil, ""
 	}
 }
 
 // conversionOf describes how the values of a column get the type to. using is the bound USING, or else the column. The
-// result is nil if it is enough to read the text of an old value as the new type, which may fail but is never wrong.
+// result is nil if they stay as they are.
 func (b *binder) conversionOf(using expr.Expr, ordinal int, to types.Type) []schema.Conversion {
 	to = to.Base()
 	zone := b.Options.Values.Zone.String()
@@ -133,12 +146,17 @@ func (b *binder) conversionOf(using expr.Expr, ordinal int, to types.Type) []sch
 	numbers := []types.ID{types.Int2, types.Int4, types.Int8, types.Numeric, types.Float4, types.Float8}
 	switch column, isColumn := using.(expr.Column); {
 	case !isColumn || column.Index != ordinal:
+	case from == to:
+		return nil
 	case from.ID == to.ID && from.Def == to.Def,
 		among(from, numbers...) && among(to, numbers...),
 		among(from, types.JSON, types.JSONB) && among(to, types.JSON, types.JSONB),
 		among(from, types.Int2, types.Int4, types.Int8, types.Numeric, types.Bool, types.Enum, types.UUID) && to.IsString(),
 		among(from, types.Text, types.Varchar) && !among(to, append(times, types.Timetz)...):
-		return nil
+		integers := numbers[:3]
+		isExact := from.ID == to.ID && (retyping{}).keepsValues(from, to) || from.ID == types.Varchar && to.ID == types.Text ||
+			among(from, integers...) && (among(to, integers...) || to == types.Of(types.Numeric))
+		return []schema.Conversion{{IsCast: true, IsExact: isExact}}
 	case slices.Contains(times, from.ID) && slices.Contains(times, to.ID):
 		return []schema.Conversion{{Zone: zone}}
 	}

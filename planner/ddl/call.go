@@ -53,8 +53,8 @@ type Call struct {
 	Args []expr.Const
 	// TimeUnit is the option time_unit that the session has found for set_integer_now_func, or "".
 	TimeUnit string
-	// Folder is the path that the session has claimed for archive_slices.
-	Folder string
+	// Folder is the path that the session has claimed for archive_slices, and Origin marks the files that the table writes there.
+	Folder, Origin string
 }
 
 // BindCall binds a call as a statement that changes definitions and returns the call's result as

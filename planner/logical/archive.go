@@ -13,7 +13,7 @@ func ArchiveOf(t *schema.Table, folder string) *schema.Table {
 		ID: t.ID, Namespace: t.Namespace, Name: t.Name, Owner: t.Owner, RowSecurity: t.RowSecurity, Archive: folder, Time: -1, TimeUnit: t.TimeUnit,
 	}
 	for _, c := range t.Columns {
-		archive.Columns = append(archive.Columns, schema.Column{ID: c.ID, Name: c.Name, Type: c.Type, Collation: c.Collation, Conversions: c.Conversions})
+		archive.Columns = append(archive.Columns, schema.Column{ID: c.ID, Name: c.Name, Type: c.Type, Collation: c.Collation, Conversions: c.Conversions, ArchiveKey: c.ArchiveKey})
 	}
 	archive.Columns[t.Time].Role = schema.TimeRole
 	return archive

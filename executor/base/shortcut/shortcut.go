@@ -93,7 +93,7 @@ var features = []feature{
 	{fields: "Owner ACL Column.ACL"},
 	// These only describe the table, or concern reads, DDL and background jobs.
 	{fields: "Database Name KeyName Comment KeyComment KeyIndexComment Depends Changed LastColumn TimeChoice UnitUnknown FixedOrigin OrderSource OrderWithin"},
-	{fields: "Retention RetentionMonths Zone Archive ArchiveFolders Policies MergeAfter Column.Conversions Column.Name Column.NotNullName Column.Collation Column.Depends Column.Comment"},
+	{fields: "Retention RetentionMonths Zone Archive ArchiveFolders Policies MergeAfter Column.Conversions Column.ArchiveKey Column.Name Column.NotNullName Column.Collation Column.Depends Column.Comment"},
 	{fields: "Index.Name Index.Constraint Index.Include Index.Depends Index.Since Index.Comment Index.ConstraintComment Index.Hash Index.Options"},
 	{fields: "Index.KeepsEntries Index.Replaces Index.FirstID"},
 	// The write routes read these before they write.

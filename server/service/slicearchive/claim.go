@@ -20,27 +20,27 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// Claim lets t write to a folder of a place, and returns its path. view is the catalog of the caller's
+// Claim lets t write to a folder of a place, and returns its path and the origin of t's files. view is the catalog of the caller's
 // transaction, which goes on to store the place in t. Without takeOver, Claim refuses a folder that
 // another table may still write.
-func (s *Service) Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, warning string, _ error) {
+func (s *Service) Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, origin, warning string, _ error) {
 	if v := s.Cluster.View(); v.Level() < cluster.LevelArchives {
-		return "", "", sqlerr.New(sqlerr.FeatureNotSupported, "an archive is not supported %s", v.UntilLevelRises())
+		return "", "", "", sqlerr.New(sqlerr.FeatureNotSupported, "an archive is not supported %s", v.UntilLevelRises())
 	}
 	if err := s.DisownIfCopy(ctx); err != nil {
-		return "", "", err
+		return "", "", "", err
 	}
 	if err := s.CheckPlace(ctx, location); err != nil {
-		return "", "", err
+		return "", "", "", err
 	}
 	r, err := s.claim(ctx, view, t, location, takeOver)
 	if _, isSQL := errors.AsType[*sqlerr.Error](err); err != nil && !isSQL && ctx.Err() == nil {
 		err = errArchive(t, err)
 	}
 	if err != nil {
-		return "", "", err
+		return "", "", "", err
 	}
-	return r.path(), s.WarnAboutPlace(location), nil
+	return r.path(), r.origin(t), s.WarnAboutPlace(location), nil
 }
 
 func (s *Service) claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (*record, error) {

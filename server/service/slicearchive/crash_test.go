@@ -62,7 +62,7 @@ func newEnv(t *testing.T) *env {
 // archivedTable returns a table with a claimed archive, and six rows in three slices.
 func (e *env) archivedTable() *schema.Table {
 	t := e.Table(func(t *schema.Table) { t.Name, t.Archive, t.Retention = "t"+newID(), e.TempDir(), 1 })
-	_, _, err := e.service.Claim(e.Context(), e.Catalog.View(), t, t.Archive, false)
+	_, _, _, err := e.service.Claim(e.Context(), e.Catalog.View(), t, t.Archive, false)
 	require.NoError(e, err)
 	e.Insert(t, 1e6, 1e6+1, 2e6, 2e6+1, 5e6, 5e6+1)
 	return t
@@ -160,7 +160,7 @@ func TestCopyOfClusterIsRefused(t *testing.T) {
 func TestSweep(t *testing.T) {
 	e := newEnv(t)
 	due, kept := e.archivedTable(), e.Table(func(t *schema.Table) { t.Archive = e.TempDir() })
-	_, _, err := e.service.Claim(t.Context(), e.Catalog.View(), kept, kept.Archive, false)
+	_, _, _, err := e.service.Claim(t.Context(), e.Catalog.View(), kept, kept.Archive, false)
 	require.NoError(t, err)
 	e.Insert(kept, 1e6)
 	e.prepare(due)

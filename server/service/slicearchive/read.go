@@ -40,7 +40,7 @@ const (
 )
 
 var (
-	errRenamed   = errors.New("may have been renamed since another table wrote the file")
+	errUnknown   = errors.New("cannot be found, because another table wrote the file and this one has no record of its columns")
 	errConverted = errors.New("was converted since the file was written, in a way that cannot be repeated")
 )
 
@@ -241,13 +241,15 @@ func (r *fileReader) openFile() (err error) {
 		return errors.New("its metadata does not match its name")
 	}
 	// Within one table, the IDs follow a column through renames, and keep a dropped column from lending its values
-	// to a later one of that name, which may have other privileges. A predecessor's IDs mean nothing here.
+	// to a later one of that name, which may have other privileges. In a predecessor's files, the keys do that.
 	isOwn := description.Origin == r.folder.origin(t)
 	find := func(ordinal int) (w parquetfile.Wanted, err error) {
 		c := &t.Columns[ordinal]
 		w = parquetfile.Wanted{Column: -1, Type: c.Type.Base()}
 		for i, stored := range r.in.Columns() {
-			if isOwn && r.in.FieldID(i) == int(c.ID) || !isOwn && stored.Name == c.Name {
+			id := schema.ColumnID(r.in.FieldID(i))
+			key := cmp.Or(description.Keys[id], schema.FirstArchiveKey(description.Origin, id))
+			if isOwn && id == c.ID || !isOwn && key == c.ArchiveKey {
 				w.Column = i
 				w.Convert, err = converter(stored.Type, description.Conversions[i], c, r.q.Values.Zones)
 				break
@@ -256,14 +258,16 @@ func (r *fileReader) openFile() (err error) {
 		return w, err
 	}
 	r.wanted, r.nextGroup, r.buffered = r.wanted[:0], 0, min(int64(buffer*columns), r.file.Bytes)
-	if r.time, err = find(t.Time); err != nil {
+	r.time, err = find(t.Time)
+	// Every file has the time column. If its key differs, the absence of another key does not mean NULL.
+	isUnknown := !isOwn && r.time.Column < 0
+	if err != nil {
 		r.time.Column = -1 // its bounds say nothing, and the statement may not want its values
 	}
 	for _, ordinal := range r.node.Columns {
 		w, err := find(ordinal)
-		// A wrong guess would lose a column's history, or show values that a privilege or a policy hides.
-		if !isOwn && !r.isMatchedByName(ordinal) {
-			err = errRenamed
+		if isUnknown {
+			err = errUnknown
 		}
 		if err != nil {
 			return fmt.Errorf("column \"%s\" %w", t.Columns[ordinal].Name, err)
@@ -280,16 +284,25 @@ func converter(stored string, done []schema.Conversion, c *schema.Column, zones 
 		return nil, errConverted
 	}
 	to, missed, settings := c.Type.Base(), c.Conversions[len(done):], value.Default()
+	for len(missed) > 0 && missed[0].IsExact {
+		missed = missed[1:]
+	}
+	// Reading the text as the present type repeats one cast. It would skip the rounding of a type in between.
+	changes := len(missed)
+	missed = slices.DeleteFunc(slices.Clone(missed), func(v schema.Conversion) bool { return v.IsCast })
+	casts := changes - len(missed)
 	instant := types.Of(types.Timestamptz)
 	wasTime := stored == "date" || strings.HasPrefix(stored, "timestamp")
 	wasInstant := wasTime && strings.HasSuffix(stored, "with time zone")
 	switch {
+	case casts > 1:
+		return nil, errConverted
 	case len(missed) == 0:
 		if wasTime && wasInstant != (to.ID == types.Timestamptz) { // an earlier release has not recorded the zone
 			return nil, errConverted
 		}
 		return nil, nil
-	case len(missed) == 1 && missed[0].Zone != "":
+	case changes == 1 && missed[0].Zone != "":
 		var isKnown bool
 		if settings.Zone, isKnown = zones.Load(missed[0].Zone); !isKnown {
 			return nil, errConverted
@@ -312,28 +325,6 @@ func converter(stored string, done []schema.Conversion, c *schema.Column, zones 
 		}
 		return value.Parse(to, text, settings)
 	}, nil
-}
-
-// isMatchedByName reports whether the name of a column can be trusted in the current file, which a predecessor has written.
-func (r *fileReader) isMatchedByName(ordinal int) bool {
-	var stored, present []string
-	for _, c := range r.node.Table.Columns {
-		present = append(present, c.Name)
-	}
-	for _, c := range r.in.Columns() {
-		if name, isExact := strings.CutSuffix(c.Name, "_exact"); !isExact || !slices.Contains(stored, name) {
-			stored = append(stored, c.Name)
-		}
-	}
-	if ordinal < len(stored) && stored[ordinal] == present[ordinal] {
-		return true
-	}
-	// The file has all the names up to this one, so none of those columns has been renamed.
-	if !slices.ContainsFunc(present[:ordinal+1], func(name string) bool { return !slices.Contains(stored, name) }) {
-		return true
-	}
-	// Otherwise the column must have been added after all those of the file.
-	return len(stored) <= ordinal && slices.Equal(stored, present[:len(stored)])
 }
 
 // fill decodes the next batches of the current file.
@@ -377,7 +368,7 @@ func (r *fileReader) explain(err error) error {
 		return sqlerr.New(undefinedFile, "archived file %s is missing", name)
 	case r.failure != nil:
 		return errArchive(r.node.Table, r.failure)
-	case errors.Is(err, parquetfile.ErrType), errors.Is(err, errRenamed), errors.Is(err, errConverted):
+	case errors.Is(err, parquetfile.ErrType), errors.Is(err, errUnknown), errors.Is(err, errConverted):
 		return sqlerr.New(sqlerr.DatatypeMismatch, "could not read archived file %s: %v", name, err).
 			WithHint("Leave that column or those times out, or use fasti restore, which returns the values as they were archived.")
 	}

@@ -52,8 +52,12 @@ func (w *fileWriter) describe(t *schema.Table) {
 	d := shelf.Description{
 		Origin: w.folder.origin(t), Snapshot: w.piece.Snapshot,
 		TimeColumn: t.Time, TimeUnit: t.TimeUnit, Options: map[string]string{}, Conversions: map[int][]schema.Conversion{},
+		Keys: map[schema.ColumnID]string{},
 	}
 	for i, c := range t.Columns {
+		if c.ArchiveKey != "" {
+			d.Keys[c.ID] = c.ArchiveKey
+		}
 		if len(c.Conversions) > 0 {
 			d.Conversions[i] = c.Conversions
 		}

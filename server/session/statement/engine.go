@@ -91,7 +91,7 @@ type Engine struct {
 
 // Archives is the part of slicearchive.Service that sessions use.
 type Archives interface {
-	Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, warning string, _ error)
+	Claim(ctx context.Context, view *catalog.View, t *schema.Table, location string, takeOver bool) (folder, origin, warning string, _ error)
 	Prepare(ctx context.Context, t *schema.Table, shards []schema.ShardID) error
 	TableOf(ctx context.Context, folder string) (schema.TableID, error)
 	Scan(n *physical.ArchiveScan, tx *txn.Txn) op.Operator

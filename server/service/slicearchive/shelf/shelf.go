@@ -58,6 +58,8 @@ type Description struct {
 	Options map[string]string `json:"options"`
 	// Conversions has those that the values have had, by the positions of their columns.
 	Conversions map[int][]schema.Conversion `json:"conversions,omitempty"`
+	// Keys has the columns' schema.Column.ArchiveKey by their field IDs. A missing one is the schema.FirstArchiveKey.
+	Keys map[schema.ColumnID]string `json:"keys,omitempty"`
 }
 
 // FolderOf returns the folder for a table.

@@ -35,14 +35,14 @@ func archiveSlices(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, err
 		return nil, err
 	}
 	// The place comes before the catalog, so that no writer waits for a slow bucket.
-	folder, warning, err := r.Engine.Archives.Claim(q.Go, r.Tx.View(), t, c.Text("place"), c.Bool("take_over"))
+	folder, origin, warning, err := r.Engine.Archives.Claim(q.Go, r.Tx.View(), t, c.Text("place"), c.Bool("take_over"))
 	if err != nil {
 		return nil, r.Translate(err)
 	}
 	if warning != "" {
 		r.Notice(statement.Warning(sqlerr.Warning, warning))
 	}
-	c.Folder = folder
+	c.Folder, c.Origin = folder, origin
 	_, err = r.RunCall(q, c)
 	return [][]vector.Datum{{vector.StringDatum(folder)}}, err
 }
