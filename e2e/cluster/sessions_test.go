@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -16,8 +17,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/internal/gotest"
@@ -148,24 +149,28 @@ func testSequences(t *testing.T, c *fastitest.Cluster) {
 	s[3].run("COMMIT")
 
 	// Concurrent calls share a round trip. Each gets the next value of its own sequence, also beside one that has ended.
-	var callers sync.WaitGroup
+	var callers errgroup.Group
 	for i := range 12 {
 		s[0].run("CREATE SEQUENCE own%d START %d", i, 1000*i+1)
-		conn := c.Nodes[2+i%2].Connect(t)
-		callers.Go(func() {
-			_, err := conn.Exec(t.Context(), "SET fasti.forward = off")
-			assert.NoError(t, err)
-			for n := 1; n <= 50; n++ {
+		caller := client{t, c.Nodes[2+i%2].Connect(t)}
+		caller.run("SET fasti.forward = off")
+		callers.Go(func() error {
+			for want := 1000*i + 1; want <= 1000*i+50; want++ {
 				var value int
-				assert.NoError(t, conn.QueryRow(t.Context(), fmt.Sprintf("SELECT nextval('own%d')", i)).Scan(&value))
-				assert.Equal(t, 1000*i+n, value)
-				if i%4 == 0 {
-					assert.ErrorContains(t, conn.QueryRow(t.Context(), "SELECT nextval('s')").Scan(&value), "2200H")
+				if err := caller.QueryRow(t.Context(), fmt.Sprintf("SELECT nextval('own%d')", i)).Scan(&value); err != nil || value != want {
+					return errors.Join(fmt.Errorf("got %d instead of %d", value, want), err)
+				}
+				if i%4 > 0 {
+					continue
+				}
+				if err := caller.QueryRow(t.Context(), "SELECT nextval('s')").Scan(&value); err == nil || !strings.Contains(err.Error(), "2200H") {
+					return errors.Join(errors.New("the sequence s has not ended"), err)
 				}
 			}
+			return nil
 		})
 	}
-	callers.Wait()
+	require.NoError(t, callers.Wait())
 }
 
 // Transaction IDs rise in the order in which they are assigned, and not in the order in which the

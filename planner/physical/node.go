@@ -137,8 +137,8 @@ func eachExpr(v reflect.Value, visit func(expr.Expr) bool) {
 			eachExpr(v.Index(i), visit)
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			eachExpr(v.Field(i), visit)
+		for _, field := range v.Fields() {
+			eachExpr(field, visit)
 		}
 	default:
 	}

@@ -2,12 +2,10 @@ package replica
 
 import (
 	"context"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/replication/raftlog"
@@ -87,12 +85,14 @@ func TestSharedInquiry(t *testing.T) {
 		g.term.Store(term)
 		g.serving.Store(term)
 		l := &leader{g: g, term: term}
-		var callers sync.WaitGroup
-		for _, brought := range []uint64{5, 2, 4, 4} {
-			callers.Go(func() { assert.True(t, l.askWitness(WithWitness(t.Context(), 0, Witness{brought, term}))) })
+		brought, answers := []uint64{5, 2, 4, 4}, make(chan bool)
+		for _, replica := range brought {
+			go func() { answers <- l.askWitness(WithWitness(t.Context(), 0, Witness{replica, term})) }()
 			synctest.Wait()
 		}
-		callers.Wait()
+		for range brought {
+			require.True(t, <-answers)
+		}
 		// The first caller needs one more witness. Follower 2 then serves two of the others, but not the one that brought it.
 		require.Equal(t, []uint64{2, 2, 3}, asked)
 	})

@@ -17,8 +17,6 @@ const (
 	opNext     operation = "sequence.next"
 	opSet      operation = "sequence.set"
 	opPosition operation = "sequence.position"
-	// opSharedNext has a list of requests of opNext.
-	opSharedNext operation = "sequence.next-shared"
 )
 
 // method describes the call. Repeating nextval only leaves a gap. A delayed copy of setval could

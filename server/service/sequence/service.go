@@ -39,7 +39,7 @@ type term struct {
 // The caller closes the service.
 func NewService(router *route.Router, mayShare func() bool) *Service {
 	s := &Service{system: router.Group(schema.SystemGroup), mayShare: mayShare}
-	s.remove = append(s.remove, router.Handle(opSharedNext.method(), s.serveShared))
+	s.remove = append(s.remove, router.Handle(sharedMethod(), s.serveShared))
 	for _, op := range []operation{opNext, opSet, opPosition} {
 		s.remove = append(s.remove, router.Handle(op.method(), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 			r := readRequest(in, op)

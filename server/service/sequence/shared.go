@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
 )
 
 // In a cluster, the concurrent calls of nextval on a node share one round trip, whatever their sequences. It begins
@@ -14,6 +15,13 @@ import (
 
 // maxShared bounds the requests of one round trip.
 const maxShared = 1024
+
+// sharedMethod describes the call that has a list of requests of opNext.
+func sharedMethod() route.Method {
+	m := opNext.method()
+	m.Name += "-shared"
+	return m
+}
 
 // sharedNext is one call of nextval for several sessions.
 type sharedNext struct {
@@ -53,7 +61,7 @@ func (s *Service) callShared(ctx context.Context, requests []request) (values []
 			return values, err
 		}
 	}
-	err = s.system.Call(ctx, opSharedNext.method(), func(w *wire.Writer) {
+	err = s.system.Call(ctx, sharedMethod(), func(w *wire.Writer) {
 		wire.WriteList(w, requests, func(r request) { r.write(w) })
 	}, func(in *wire.Reader) {
 		values = wire.ReadList(in, func() run { return run{in.Int(), in.Int(), in.Int(), uint32(in.UintMax(math.MaxUint32))} })
