@@ -19,7 +19,7 @@ const second = 1_000_000
 // start returns a table with one row in each of the seconds 1 to 4.
 func start(t *testing.T) (*txntest.Node, *schema.Table) {
 	n := txntest.Start(t, nil)
-	table := n.Table(func(t *schema.Table) { t.Retention = 10 * second })
+	table := n.Table(func(t *schema.Table) { t.Retention, t.Zone = 10*second, "UTC" })
 	n.Insert(table, 1*second, 2*second, 3*second, 4*second)
 	return n, table
 }
