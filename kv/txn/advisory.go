@@ -16,8 +16,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// AdvisoryKey names an advisory lock; what it stands for only the application knows. One
-// number and two are different names.
+// AdvisoryKey names an advisory lock. Only the application knows what the name means. A name of one
+// number never equals a name of two numbers.
 type AdvisoryKey struct {
 	N    int64 // or both numbers, the first above
 	Pair bool
@@ -25,9 +25,9 @@ type AdvisoryKey struct {
 	Database schema.ObjectID
 }
 
-// Advisory is the advisory locks of one session. They lie in the lock table of the system
-// group, where they wait, and are waited for, as locks of rows. Its methods may be called
-// by several goroutines of a statement.
+// Advisory holds the advisory locks of one session. They are stored in the lock table of the system
+// group, and behave like row locks there. Several goroutines of a statement may call its methods
+// concurrently.
 type Advisory struct {
 	db      *DB
 	owner   replica.TxnID
@@ -42,8 +42,8 @@ type Advisory struct {
 
 	mu              sync.Mutex
 	deadlockTimeout time.Duration
-	// held counts how often the session has locked what it holds beyond transactions,
-	// and before what it was when the statement began. saved: before is set.
+	// held counts how often the session has taken each session-level lock. before is a copy of held from
+	// the start of the statement, or nil if the session had no such lock then.
 	held, before map[advisoryLock]int
 	// floor, unless nil, is before of the outermost running statement that has called HoldUnlocksBack.
 	// lingering has those of its locks that the session has given back, and the leader still has.
@@ -58,14 +58,15 @@ type advisoryLock struct {
 	shared bool
 }
 
-// Advisory locks have levels: the session's own 0, those of its transaction 1 and that of
-// its savepoints behind it.
+// advisorySession is the level of session-level advisory locks. The locks of the transaction have level
+// 1, and each savepoint adds one.
 const advisorySession = 0
 
-// Advisory returns the advisory locks of a session, none. The caller closes it.
+// Advisory returns an empty set of advisory locks for a session. The caller closes it.
 //
-// The locks end with the term of the system group's leader. lost is then called, on any goroutine,
-// and must end the session without blocking: its application relies on locks that others can take.
+// The locks end with the term of the system group's leader. lost is then called, on any goroutine. It
+// must end the session without blocking, because the application relies on locks that others can now
+// take.
 func (db *DB) Advisory(session replica.SessionID, lost func()) *Advisory {
 	return &Advisory{db: db, owner: db.ids.Next(), session: session, lost: lost, held: map[advisoryLock]int{}}
 }
@@ -121,9 +122,10 @@ func (a *Advisory) request(l advisoryLock) *replica.LockRequest {
 	return r
 }
 
-// Lock takes a lock: until it is given back as often as it was taken, or with t until that
-// transaction ends or goes back behind a savepoint. With replica.SkipLocked it returns
-// false instead of waiting. Errors are as for Txn.Lock.
+// Lock takes an advisory lock. If t is nil, the session holds the lock until it has unlocked it as
+// often as it has locked it. Otherwise the lock lasts until t ends or rolls back to an earlier
+// savepoint. With replica.SkipLocked, Lock returns false instead of waiting. Errors are as for
+// Txn.Lock.
 func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared bool, wait replica.Wait, timeout time.Duration) (bool, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -179,7 +181,8 @@ func (a *Advisory) SetDeadlockTimeout(d time.Duration) {
 	a.deadlockTimeout = d
 }
 
-// Unlock gives back a lock of the session once; false: it has none.
+// Unlock undoes one Lock of a session-level lock. It returns false if the session does not hold the
+// lock.
 func (a *Advisory) Unlock(key AdvisoryKey, shared bool) (bool, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -246,8 +249,8 @@ func (a *Advisory) End() {
 	}
 }
 
-// Undo returns to the session's locks at Begin: the statement runs again. A lock that the leader
-// has released meanwhile is not taken again.
+// Undo restores the session's locks to their state at Begin, because the statement is going to run
+// again. A lock that the leader has released meanwhile is not taken again.
 func (a *Advisory) Undo() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -94,7 +94,7 @@ func (c *claims) isWanted(number uint64) bool {
 
 // lockWait says how long a lock is waited for.
 type lockWait struct {
-	// limit bounds the time behind other transactions: 0 is for ever, and below 0 not at all.
+	// limit bounds the wait for other transactions. 0 means no limit, and a negative value means no wait.
 	limit time.Duration
 	// expired is returned when the limit has passed.
 	expired error

@@ -47,9 +47,9 @@ func (w *table) appendClosedKeys(dst []closedKey, at layout.Place, rows []uint16
 	return dst
 }
 
-// announceClosing makes sure that whoever sees a write to a slice knows which of its shards are closed.
-// Otherwise that reader would look for a forwarding entry. The manager announces a closing itself before it
-// records the bounds, but it may have lost its table lock in between.
+// announceClosing makes sure that a transaction which sees a write to a slice also knows which of its
+// shards are closed. Otherwise it would look for a forwarding entry. The manager announces a closing
+// itself before it records the bounds, but it may have lost its table lock in between.
 func (w *table) announceClosing(ctx context.Context, id schema.ShardID) error {
 	bounds := w.route.closed.Beside(id)
 	if w.hasAnnounced || !slices.ContainsFunc(bounds, func(b cluster.KeyBounds) bool { return b.Since == 0 }) {

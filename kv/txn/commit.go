@@ -23,11 +23,12 @@ import (
 )
 
 const (
-	// learnTimeout bounds how long Commit asks for an outcome that is in doubt. It stays so if
-	// the group's record has not outlived it (replica.Options).
+	// learnTimeout bounds how long Commit tries to learn the outcome of a request whose answer was lost.
+	// The outcome also stays unknown if the group has dropped its record (replica.Options).
 	learnTimeout = 10 * time.Second
 	learnPause   = 20 * time.Millisecond
-	// recentStamp is how old a statement's timestamp may be to serve as that of the commit's attempt.
+	// recentStamp is the greatest age at which a statement's timestamp can serve as the attempt timestamp
+	// of the commit.
 	recentStamp = 100 * time.Millisecond
 )
 
@@ -65,11 +66,12 @@ func groupsOf(parts []participant) []*route.Group {
 	return groups
 }
 
-// Commit makes the writes visible, all at once, and durable. After it, whatever it
-// returns, the transaction is over. It returns a *ConflictError or a
-// *DuplicateKeyError when another transaction was faster, ErrTableGone, or what the
-// last failed write had returned; then nothing was committed. Only after ErrUnknown
-// it may have been.
+// Commit makes the transaction's writes durable, and visible all at once. The transaction is over
+// afterwards, whatever Commit returns.
+//
+// Commit returns a *ConflictError or a *DuplicateKeyError if another transaction wrote a key first. It
+// may also return ErrTableGone, or the error of an earlier write that has failed. After an error
+// nothing is committed, except that after ErrUnknown the transaction may have committed.
 func (t *Txn) Commit(ctx context.Context) error { return t.commit(ctx, nil) }
 
 // commit is Commit, or CommitWith unless publish is nil.
@@ -78,7 +80,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		return ErrDone
 	}
 	if err := cmp.Or(t.broken, t.doomed); err != nil {
-		_ = t.abandon(ctx) // the groups will learn it; the cause counts
+		_ = t.abandon(ctx) // the cause matters more than a failure to notify the groups
 		return err
 	}
 	if t.outdated {
@@ -100,7 +102,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	case publish != nil:
 		publish = t.Committer.confirmBefore(publish, held)
 	case len(parts) == 0:
-		// No anchor will confirm them.
+		// Without writes there is no anchor to confirm the locks, so the coordinator does that.
 		err = t.Committer.commitError(liveness.Confirm(ctx, t.db.router, held))
 	}
 	if err != nil {
@@ -181,8 +183,9 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	return err
 }
 
-// confirmBefore returns a publish function that first confirms locks. No anchor can refuse a commit
-// with DDL, so the last chance is just before its commit point, after Prepare has waited for others.
+// confirmBefore returns a publish function that first confirms that the locks are still held. A commit
+// with DDL is decided by publish, so no anchor can refuse it. The locks are confirmed as late as
+// possible, after Prepare has finished waiting for other transactions.
 func (cm *Committer) confirmBefore(publish func(context.Context, With) error, held []replica.HeldLocks) func(context.Context, With) error {
 	return func(ctx context.Context, with With) error {
 		if err := liveness.Confirm(ctx, cm.txn.db.router, held); err != nil {
@@ -196,12 +199,12 @@ func (cm *Committer) confirmBefore(publish func(context.Context, With) error, he
 // refuse a delayed commit that is older than their records (replica.Options.RecordAge).
 const lingerFor = 2 * time.Minute
 
-// endUnknown ends a transaction whose commit may yet take effect. In a cluster, what that commit
-// relies on stays until the transaction is certainly over: its locks, and its hold on the safepoint.
-// With DDL that is when this coordinator has died.
+// endUnknown ends a transaction whose commit may still take effect. That commit relies on the
+// transaction's locks and on its hold on the safepoint. In a cluster, the transaction therefore keeps
+// both until it is certainly over. A transaction with DDL keeps them until this coordinator has died.
 func (cm *Committer) endUnknown(withDDL bool) {
 	t := cm.txn
-	t.indexes = nil // a table may have them
+	t.indexes = nil // a committed descriptor may have them, so they must not be removed
 	// The commit may come at any time until the groups refuse it, so only this bound is known.
 	cm.committedAt = schema.Timestamp(time.Now().Add(lingerFor).UnixMilli()) << schema.LogicalBits
 	if !t.db.shared() || !withDDL && cm.settleLater == nil {
@@ -226,8 +229,8 @@ func (cm *Committer) endUnknown(withDDL bool) {
 	})
 }
 
-// finish stages what has to be staged and returns the participants in order of their
-// groups. The lists that are empty, because of a savepoint, are not among them.
+// finish stages the writes that are too large for the commit request, and returns the participants in
+// the order of their group IDs. It leaves out buffers that a rollback to a savepoint has emptied.
 func (cm *Committer) finish() ([]participant, error) {
 	t := cm.txn
 	if len(t.buffered.Buffers) == 0 {
@@ -241,7 +244,7 @@ func (cm *Committer) finish() ([]participant, error) {
 		parts[i].list = l
 	}
 	var err error
-	if len(parts) == 1 { // as in most transactions, which so need no goroutine
+	if len(parts) == 1 { // the usual case, which needs no goroutine
 		err = parts[0].finish()
 	} else {
 		var all errgroup.Group
@@ -258,7 +261,7 @@ func (cm *Committer) finish() ([]participant, error) {
 	return parts, nil
 }
 
-// write returns what a group is told of the transaction.
+// write returns the part of a commit or prepare request that describes the transaction's writes in p.
 func (cm *Committer) write(p participant, attempt schema.Timestamp) replica.Write {
 	t := cm.txn
 	w := replica.Write{
@@ -276,7 +279,8 @@ func (cm *Committer) write(p participant, attempt schema.Timestamp) replica.Writ
 	return w
 }
 
-// versions returns the tables written that others may have changed.
+// versions returns the descriptor versions of the written tables that other transactions may have
+// changed. The leaders check them at the commit timestamp.
 func (cm *Committer) versions() (list []replica.TableVersion) {
 	t := cm.txn
 	for id, tb := range t.tables {
@@ -288,8 +292,9 @@ func (cm *Committer) versions() (list []replica.TableVersion) {
 	return list
 }
 
-// attempt returns the timestamp by which groups tell whether they may have forgotten
-// the transaction. It precedes any request that could commit it.
+// attempt returns the attempt timestamp, which is taken before any request that could commit the
+// transaction. A group compares it with its floor to tell whether it may have dropped the transaction's
+// outcome record.
 func (cm *Committer) attempt(ctx context.Context, anchor *route.Group) (schema.Timestamp, error) {
 	t := cm.txn
 	if t.guest != nil {
@@ -307,7 +312,7 @@ func (cm *Committer) freshAttempt(ctx context.Context) (schema.Timestamp, error)
 	return t.db.Now(ctx)
 }
 
-// commitOne commits a transaction of one group.
+// commitOne commits, in one phase, a transaction that has written to a single group.
 func (cm *Committer) commitOne(ctx context.Context, p participant, local *localCommit) error {
 	t := cm.txn
 	attempt, err := cm.attempt(ctx, p.list.Group)
@@ -331,7 +336,7 @@ func (cm *Committer) commitOne(ctx context.Context, p participant, local *localC
 				return replica.Outcome{Committed: true, TS: ts}, err
 			})
 			cm.committedAt = o.TS
-		} else if err == nil { // which has released the locks there
+		} else if err == nil { // the commit has released the locks in its group
 			t.RowLocks.groups = slices.DeleteFunc(t.RowLocks.groups, func(l lockedGroup) bool { return l.group == p.list.Group && l.term != 0 })
 			if !t.db.shared() { // otherwise a copy of the request may still be on its way
 				p.list.Recycle()
@@ -346,8 +351,8 @@ func (cm *Committer) commitOne(ctx context.Context, p participant, local *localC
 	return cm.commitError(err)
 }
 
-// releaseOthers gives back what groups hold for a transaction that has not committed
-// there: reservations and chunks.
+// releaseOthers makes the groups drop the reservations and staged chunks that a one-phase commit has
+// not used. committed says whether the commit in p has succeeded.
 func (cm *Committer) releaseOthers(ctx context.Context, p participant, committed bool) {
 	t := cm.txn
 	var groups []*route.Group
@@ -363,16 +368,18 @@ func (cm *Committer) releaseOthers(ctx context.Context, p participant, committed
 	}
 }
 
-// commitTwo commits a transaction of several groups: all promise, then the anchor
-// decides, then all carry it out, which nobody waits for. With publish, that decides.
-// reads, unless nil, is validated at the commit timestamp.
+// commitTwo commits a transaction in two phases. First all participants prepare, and then the anchor
+// decides. The participants then resolve the transaction, usually in the background.
+//
+// If publish is not nil, it decides in place of the anchor. If reads is not nil, the reads are
+// validated at the commit timestamp.
 func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []replica.HeldLocks, reads *readset.Validator, local *localCommit, publish func(ctx context.Context, with With) error) error {
 	t := cm.txn
 	groups, ids := groupsOf(parts), make([]schema.GroupID, len(parts))
 	for i, g := range groups {
 		ids[i] = g.ID()
 	}
-	// Groups of which savepoints have taken back all writes only have to forget.
+	// Savepoints may have undone all writes in a group. Such a group only releases what it holds.
 	var others []*route.Group
 	for _, l := range t.buffered.Buffers {
 		if l.NeedsRelease() && !slices.Contains(groups, l.Group) {
@@ -392,7 +399,7 @@ func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []
 		scheduled, err = cm.book(ctx, parts)
 	}
 	if err != nil {
-		// Nobody but this coordinator could commit it, and it never will.
+		// Only this coordinator could commit the transaction, and it never will, so the abort is safe.
 		t.db.abort(t.id, anchor, append(groups, others...))
 		if errors.Is(err, replica.ErrExpired) { // it has waited too long for locks
 			return errors.Join(ErrConflict, err)
@@ -427,7 +434,7 @@ func (cm *Committer) commitTwo(ctx context.Context, parts []participant, held []
 	}
 	switch {
 	case errors.Is(err, ErrUnknown):
-		return err // the groups' sweepers carry out what was decided
+		return err // the groups' sweepers resolve the transaction
 	case err != nil:
 		t.db.abort(t.id, anchor, append(groups, others...))
 		return cm.commitError(reads.Explain(err))
@@ -460,8 +467,8 @@ func (cm *Committer) chooseAnchor(groups []*route.Group) *route.Group {
 	return groups[0]
 }
 
-// prepare asks the groups of all participants for their promise, and returns the first refusal. It
-// also returns those of the held locks that still need a confirmation.
+// prepare sends Prepare to all participants, and returns the most informative of their errors. It also
+// returns those of the held locks that still need a confirmation.
 func (cm *Committer) prepare(ctx context.Context, parts []participant, groups []*route.Group, held []replica.HeldLocks, common replica.PrepareRequest, attempt schema.Timestamp) ([]replica.HeldLocks, error) {
 	hasAllLocks := make([]bool, len(parts))
 	errs := route.ForAll(ctx, groups, func(ctx context.Context, i int) (err error) {
@@ -479,8 +486,9 @@ func (cm *Committer) prepare(ctx context.Context, parts []participant, groups []
 	locks := &cm.txn.RowLocks
 	locks.groups = slices.DeleteFunc(locks.groups, func(l lockedGroup) bool { return isSettled(l.group.ID()) })
 	held = slices.DeleteFunc(slices.Clone(held), func(h replica.HeldLocks) bool { return isSettled(h.Group) })
-	// A key is no duplicate for a transaction that has seen rows as they are not any more:
-	// who made the same change first has it. Else what names a key says more.
+	// A conflict takes precedence over a duplicate key. The transaction has then read outdated rows, and
+	// the key may be taken only because another transaction made the same change first. A duplicate takes
+	// precedence over the remaining errors, because it names a key.
 	for _, kind := range []error{replica.ErrConflict, replica.ErrDuplicateKey} {
 		for _, err := range errs {
 			if errors.Is(err, kind) {
@@ -535,7 +543,7 @@ func (cm *Committer) learn(g *route.Group, attempt schema.Timestamp, again func(
 	}
 }
 
-// commitError says in this package's words why a group refused.
+// commitError translates a group's refusal of a commit into an error of this package.
 func (cm *Committer) commitError(err error) error {
 	if err == nil {
 		return nil
@@ -559,7 +567,7 @@ func (cm *Committer) commitError(err error) error {
 		return ErrConflict
 	case errors.Is(err, replica.ErrAborted), errors.Is(err, replica.ErrTxnUnknown), errors.Is(err, replica.ErrLocked):
 		return errors.Join(ErrConflict, err)
-	case errors.Is(err, replica.ErrLocksLost), errors.Is(err, replica.ErrShardFull): // room was promised
+	case errors.Is(err, replica.ErrLocksLost), errors.Is(err, replica.ErrShardFull): // the rows had a reservation
 		return errors.Join(ErrLost, err)
 	case errors.Is(err, replica.ErrSchemaChanged):
 		return errors.Join(ErrTableGone, err)

@@ -18,14 +18,17 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Conflicts appends to dst, which has one column of bytes, for each row of b that
-// counts the locator of the row that has its keys in a unique index, or its primary
-// key when index is 0, NULL if there is none; b is as for Insert. It tells what the statement sees. A row that another transaction
-// has made since then is no duplicate to this statement's inserts, and not to
-// Commit: they return a *ConflictError, for whoever asked would ask again.
+// Conflicts finds the rows with which the selected rows of b would conflict in a unique index, or in
+// the primary key if index is 0. b is as for Insert. For each row, Conflicts appends to dst the locator
+// of the row that has the same key, or NULL if there is none. dst has one column of bytes.
 //
-// If WrittenByFunction, it also considers all that the transaction has written since the statement
-// began. A key that such a write has freed gives NULL, and one that it has taken an empty locator.
+// The answer is as of the statement's snapshot. Another transaction may insert one of the keys later.
+// Insert and Commit then return a *ConflictError instead of a *DuplicateKeyError, so that the caller
+// runs the statement again and finds that row.
+//
+// If WrittenByFunction holds, Conflicts also considers what the transaction has written since the
+// statement began. It returns NULL for a key that such a write has freed, and an empty locator for a
+// key that it has taken.
 func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
@@ -109,8 +112,8 @@ func (t *Txn) AwaitKeyHolders(ctx context.Context, tbl *schema.Table, index sche
 	if t.isolation != ReadCommitted {
 		return &ConflictError{Table: tbl}
 	}
-	// A restart for every change would never end on a busy row. So only its key counts: a row that has another
-	// primary key is Gone, and any other key has an entry of its own.
+	// On a busy row, a restart for every change would never end. So only a change of the key counts. A
+	// row whose primary key has changed is Gone, and any other key has an index entry of its own.
 	isFreed := slices.Contains(got, replica.Gone)
 	if !isFreed && index != 0 {
 		w.load(b, rows)

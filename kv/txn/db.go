@@ -90,17 +90,18 @@ type Options struct {
 	SealQuiet time.Duration
 	// SealRows is the fewest rows of a block of shards that get a segment. Default 2048.
 	SealRows int64
-	// CollectInterval is how often versions that nobody can read any more are removed.
-	// Until then whoever reads a queue from its head passes what was taken from it. Default
-	// 100 ms; below 0 by Collect alone.
+	// CollectInterval is how often versions that no transaction can read are removed. Until then, a scan
+	// from the head of a queue has to step over the deleted rows. Default 100 ms. If it is negative, only
+	// Collect removes versions.
 	CollectInterval time.Duration
 	// Tables returns at least the tables that keep a history for ReadAt. Default: none.
 	Tables func() []*schema.Table
 	// Tracked returns the storages that ChangedRows will be asked about. It is called for every applied
 	// commit, so it must return at once. Default: none.
 	Tracked func() map[schema.TableID]bool
-	// Settle is told when the rows were committed that belong to a change of the metadata with
-	// this With.Since: who reads between the two would see only the change. Default: ignored.
+	// Settle is called with the commit timestamp of the rows that belong to a change of the metadata,
+	// which since identifies (With.Since). A reader between the two timestamps would otherwise see the
+	// change without the rows. Default: ignored.
 	Settle func(ctx context.Context, since, committed schema.Timestamp) error
 	// Room returns an error while a disk that holds the group has no room for data to grow. Inserts,
 	// index builds and large updates in that group return it, and no segments are written there.
@@ -118,15 +119,16 @@ type Options struct {
 	RecordTruncate func(tables []*schema.Table, cascade, restartIdentity bool, add AddRecord) error
 	// EmptyRecord is a record without changes. It fills the gap that the other records of a transaction ask for.
 	EmptyRecord []byte
-	// Derive returns what computes the expressions of a table's indexes, or nil if it has none, and what
-	// releases that. Dropping slices of a merged shard needs it. Default: no table has such expressions.
+	// Derive returns a function that computes the expressions of a table's indexes, or nil if it has
+	// none. end releases that function's resources. Dropping slices of a merged shard needs it. Default:
+	// no table has such expressions.
 	Derive func(context.Context, *schema.Table) (derive Derive, end func(), err error)
 	// lookupRows is how many rows are read within a batch in the time that one takes to be
 	// looked up by its key. Default 50; tests look up all.
 	lookupRows int64
-	// Doubt is called when a CommitWith cannot learn whether its change was stored. Its
-	// transaction stays prepared: this DB has to give way to a new one, whose FinishDecisions knows.
-	// Default: ignored.
+	// Doubt is called when CommitWith cannot tell whether its change was stored. The transaction stays
+	// prepared. The caller must replace this DB with a new one, whose FinishDecisions resolves the
+	// transaction. Default: ignored.
 	Doubt func()
 	// packRows is from how many rows for one shard on Insert makes a part of them. Default 16:
 	// to make and apply such a part costs about as much as their versions, and it is smaller
@@ -139,11 +141,11 @@ type Options struct {
 	// sortWalks is how often scans walk through the writes of their own transaction before these are sorted.
 	// Default 16: most transactions have fewer statements.
 	sortWalks int
-	// searchRows is from how many rows of a shard on those with Spec.Leads are searched for:
-	// below, several shards are read as one. Default 1024.
+	// searchRows is the number of rows from which a scan searches a shard for the rows with Spec.Leads.
+	// Smaller shards are read together, as if they were one. Default 1024.
 	searchRows int
-	// sealAdded is how many rows of shards that a segment does not have are added to it
-	// whatever else has changed. Default 65536, some row groups.
+	// sealAdded is the number of rows, in shards that a segment lacks, from which those shards are added
+	// to the segment regardless of other changes. Default 65536, which is a few row groups.
 	sealAdded int64
 	// groupRows is how many rows make a row group of a segment. Default segment.GroupRows.
 	groupRows int
@@ -253,7 +255,7 @@ type DB struct {
 	router *route.Router
 	peers  peerState
 	claims claims
-	// blockers remembers who has kept upkeep from locking each table.
+	// blockers remembers, for each table, which transactions have kept background work from locking it.
 	blockers tablelock.Blockers
 	stopJobs func()
 	ids      *replica.TxnIDs
@@ -262,9 +264,9 @@ type DB struct {
 	halted context.Context
 	halt   context.CancelFunc
 	tables *tablelock.Manager
-	// publishing is held by a commit that is one with a change of the metadata, until both
-	// have happened: a statement that takes its timestamp before it sees neither, one that
-	// does after it both.
+	// publishing is held by a CommitWith until both its change of the metadata and its rows are
+	// committed. A statement that takes its timestamp earlier sees neither, and one that takes it later
+	// sees both.
 	publishing sync.RWMutex
 	decisions  decisionDeadlines
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
@@ -316,7 +318,7 @@ func New(o Options) (*DB, error) {
 		db.router = o.Peers.Router
 	} else {
 		db.router = route.New(route.Options{Host: o.Host})
-		// The oracle forgets over a restart what was announced; the view has all of it.
+		// A restarted oracle has forgotten the announced revisions. The view's revision covers them all.
 		if err := db.announce(db.halted, o.Cluster.View().Rev()); err != nil {
 			return nil, err
 		}
@@ -339,8 +341,8 @@ func (db *DB) mayJournal(storage schema.TableID) bool {
 	return tbl != nil && len(tbl.Key) > 0
 }
 
-// Halt says that this coordinator is about to end: what waits for groups gives up, and their
-// leaders finish what it has begun. Close follows.
+// Halt announces that this coordinator is about to end. Calls that wait for groups give up, and the
+// groups' leaders finish the transactions that it has begun. The caller then calls Close.
 func (db *DB) Halt() { db.halt() }
 
 // Halted returns a context that ends by Halt.

@@ -22,7 +22,7 @@ type entryState struct {
 	buf  []byte
 	ends []uint32 // of the keys in buf, by row
 	todo []bool   // the row's entry is to be written
-	// judged: the keys must be the row's alone; check is what the write checks.
+	// judged says, by row, that the entry's key must be unique. check is the check of the entry's write.
 	judged []bool
 	check  []mvcc.Check
 	home   []*target // of entries that are not local
@@ -44,8 +44,8 @@ func (e *entryState) key(start uint32, row int) []byte { return e.buf[start:e.en
 // entries is what a transaction keeps of the indexes of a table.
 type entries struct {
 	list []indexkey.Index
-	// own tells which judged keys the transaction has made and removed; stale says
-	// that it has to be made anew.
+	// own records which unique keys the transaction has inserted and removed. stale means that own must
+	// be rebuilt from the writes.
 	own   *keySet
 	stale bool
 
@@ -103,8 +103,9 @@ func (w *table) entryKey(i int, row uint16) []byte {
 	return w.entries.state[i].key(w.entries.starts[i][row], int(row))
 }
 
-// judgeEntries finds the homes of the entries to be written of rows that belong to a
-// target, and a duplicate among them. cols are the batch's.
+// judgeEntries finds the shard of each index entry that the rows of runs need, unless the entry is
+// stored with its row. It returns an error if a unique key is a duplicate. cols are the columns of the
+// batch.
 func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []run) error {
 	judged := false
 	groups := make(map[schema.GroupID]struct{})
@@ -154,7 +155,7 @@ func (w *table) judgeEntries(ctx context.Context, cols []*vector.Vector, runs []
 	return errors.Join(w.judge(own, &seek, cols, runs), seek.Close())
 }
 
-// probeEntries looks up the unique keys of loaded rows at their homes.
+// probeEntries looks up the unique keys of loaded rows in their uniqueness shards.
 func (w *table) probeEntries(ctx context.Context, seek *remotescan.Prober, runs []run) error {
 	for i := range w.entries.list {
 		e := &w.entries.state[i]
@@ -169,7 +170,8 @@ func (w *table) probeEntries(ctx context.Context, seek *remotescan.Prober, runs 
 	return seek.Run(ctx)
 }
 
-// homedEntry returns the store key of an entry at its home. It is valid until the next call.
+// homedEntry returns the store key of an index entry in the shard of home. It is valid until the next
+// call.
 func (w *table) homedEntry(home *target, key []byte) []byte {
 	w.entries.key = append(keys.AppendIndexPrefix(w.entries.key[:0], home.home.Group.ID(), home.first()), key...)
 	return w.entries.key
@@ -276,8 +278,8 @@ func (w *table) putEntries(l *writebuf.Buffer, shard schema.ShardID, rows []uint
 	return nil
 }
 
-// makeEntry puts into w.entries the key and the value of the entry in index i of a loaded row,
-// which lies in a shard of a group; local says that the entry does too.
+// makeEntry encodes a loaded row's entry in index i into w.entries.key and w.entries.value. The row is
+// stored in the given group and shard. local says that the entry is stored in that shard too.
 func (w *table) makeEntry(i int, r uint16, g schema.GroupID, shard schema.ShardID, ids []uint64, local bool) {
 	s := &w.entries
 	s.key = append(s.key[:0], w.entryKey(i, r)...)
@@ -371,9 +373,9 @@ func (w *table) dropEntries(ctx context.Context, own *keySet, r *located, old []
 	return nil
 }
 
-// changeEntries compares the entries of a stored row that stays with those of its new
-// version, row i of both batches: what goes is removed, what does not change is not
-// to be written, unless the index is being built and may lack it.
+// changeEntries compares the index entries of a row that is updated in place with those of its new
+// version. The row has position i in both batches. Obsolete entries are removed. An unchanged entry is
+// not written again, unless the index is still being built and may lack it.
 func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old []*vector.Vector, i int) error {
 	for k := range w.entries.list {
 		x, e := &w.entries.list[k], &w.entries.state[k]
@@ -401,8 +403,8 @@ func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old 
 	return nil
 }
 
-// ownEntries returns the set of judged keys, which it rebuilds from the transaction's writes if it
-// is stale.
+// ownEntries returns the set of unique index keys that the transaction has written. It rebuilds the set
+// from the transaction's writes if it is stale.
 func (w *table) ownEntries() (*keySet, error) {
 	s := &w.entries
 	if !s.stale {

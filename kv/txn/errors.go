@@ -22,8 +22,8 @@ var (
 	ErrTooLarge = errors.New("txn: transaction too large")
 	// ErrTooManyKeys is returned by a write beyond Options.MaxTxnKeys (53200).
 	ErrTooManyKeys = errors.New("txn: transaction writes too many keys")
-	// ErrUnknown is returned by Commit when nobody could tell in time whether the
-	// transaction committed (08007). It may have.
+	// ErrUnknown is returned by Commit when it could not learn in time whether the transaction has
+	// committed (08007, transaction_resolution_unknown).
 	ErrUnknown = errors.New("txn: outcome of the commit unknown")
 	// ErrNoGroup is returned when a group that a statement needs has no leader that this
 	// node can reach (57P03).
@@ -32,12 +32,12 @@ var (
 	// transaction, such as its locks, has ended with the term of the group's leader. Nothing
 	// was committed (40001).
 	ErrLost = txnerr.ErrLost
-	// ErrTableGone is returned by statements and Commit when a table they write was
-	// dropped or changed meanwhile (40001: the statement is planned anew).
+	// ErrTableGone is returned by statements and Commit when a table that they write was dropped or
+	// changed meanwhile. The statement must be planned again (40001, serialization_failure).
 	ErrTableGone = txnerr.ErrTableGone
-	// ErrIndexNewer is returned by a scan in the order of an index that is newer than
-	// the transaction's snapshot: another plan would do, else the transaction has to be
-	// run again (40001).
+	// ErrIndexNewer is returned by a scan in the order of an index that is newer than the transaction's
+	// snapshot. The caller may use a plan without that index. Otherwise the transaction has to be run
+	// again (40001, serialization_failure).
 	ErrIndexNewer = txnerr.ErrIndexNewer
 	// ErrDone is returned by every method of a transaction that has committed or
 	// rolled back.

@@ -43,18 +43,20 @@ func (t *Txn) Fill(ctx context.Context, tbl *schema.Table, next func() (*vector.
 	}
 }
 
-// Fill writes the rows that next gives, nil at the end, into a table that nobody else
-// can see yet: a draft of the catalog. It takes as many transactions as it needs, so
-// that neither memory nor MaxTxnBytes bounds the rows. Batches are as for Txn.Insert.
-// After an error the table may hold some of the rows: the caller drops it.
-// The rows may be as long as with Restore, because a repair copies stored rows with it.
+// Fill writes rows into a draft of the catalog, which is a table that no other transaction can see yet.
+// next returns batches as for Txn.Insert, and nil at the end. Fill uses as many transactions as it
+// needs, so neither memory nor MaxTxnBytes bounds the rows.
+//
+// After an error the table may hold some of the rows, and the caller drops it. Rows may be as long as
+// with Restore, because a repair copies stored rows with Fill.
 func (db *DB) Fill(ctx context.Context, t *schema.Table, next func() (*vector.Batch, error)) (rows int64, err error) {
 	return db.fill(ctx, t, true, 1, next)
 }
 
-// Restore is Txn.Fill for the rows of a backup, with 1 to MaxFillJobs concurrent transactions. t is
-// ReadCommitted, and next reads no tables. Rows may be somewhat above the limit: the original of such a row
-// lacked the columns that were added later, whose defaults the descriptor supplied.
+// Restore is Txn.Fill for the rows of a backup, with 1 to MaxFillJobs concurrent transactions. t must
+// be ReadCommitted, and next must read no tables. Rows may be somewhat longer than the usual limit. The
+// original of such a row lacked the columns that were added later, and the descriptor supplied their
+// defaults.
 func (t *Txn) Restore(ctx context.Context, tbl *schema.Table, jobs int, next func() (*vector.Batch, error)) (rows int64, err error) {
 	if err := t.Own(ctx, tbl.Storage()); err != nil {
 		return 0, err

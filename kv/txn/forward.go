@@ -260,8 +260,9 @@ func (f *forwarding) finish(ctx context.Context, message []byte) ([]byte, error)
 	return reply, nil
 }
 
-// confirmBasis reports whether a provisional statement has used current metadata. That takes a timestamp at or above
-// the statement's: it may have read rows that came with a later change of the catalog, or missed rows in later shards.
+// confirmBasis reports whether a provisional statement has used current metadata. The check needs a
+// timestamp at or above the statement's. The statement may have read rows that came with a later change
+// of the catalog, or missed rows in later shards.
 func (f *forwarding) confirmBasis(ctx context.Context, basis *replica.Basis, readTS schema.Timestamp) bool {
 	var err error
 	if f.stamp.view == nil || readTS > f.stamp.first {

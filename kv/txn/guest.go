@@ -26,8 +26,8 @@ const maxUnblockedSend = 4 << 10
 
 // Guest is a job that another node has forwarded to this one; see forward.go. It belongs to the job's goroutine.
 type Guest struct {
-	// ReturnsNoRows lets the reply wait for the outcome of its commit. If this machine fails in between, the
-	// client hears of an unknown outcome, but misses no rows that the statement has taken from a queue.
+	// ReturnsNoRows lets the reply wait for the outcome of its commit. If this machine fails in between,
+	// the client gets an unknown outcome, but misses no rows that the statement has taken from a queue.
 	ReturnsNoRows bool
 
 	db     *DB
@@ -208,7 +208,7 @@ func (t *Txn) GroupElsewhere() schema.GroupID {
 // that it survives a leader which dies while committing.
 func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ schema.Timestamp, err error) {
 	name := commitName{t.id, anchor.ID(), g.ticket.attempt}
-	// If the origin could not name this commit by itself, it has to hear of it first.
+	// If the origin could not derive this commit's name from its ticket, it must receive the name first.
 	awaitsAnswer := name != g.ticket || name.attempt == 0 || time.Since(g.arrived) > ticketLife
 	if awaitsAnswer {
 		if name.attempt, err = t.Committer.freshAttempt(ctx); err != nil {
@@ -261,8 +261,9 @@ func (g *Guest) LeaveToOrigin(ctx context.Context, t *Txn, r *Reliance) error {
 	return nil
 }
 
-// leaveTerm has the origin confirm a term of a leader on this node, and reports whether it can: a voter that still
-// has the term when the reply arrives forms a majority of three with this node.
+// leaveTerm leaves it to the origin to confirm the term of a leader on this node, and reports whether
+// that is possible. It is if the origin has a voter that forms a majority with this node. The origin
+// then checks that its voter still has the term when the reply arrives.
 func (g *Guest) leaveTerm(t replica.GroupTerm) bool {
 	leader := g.db.opts.Host.Group(t.Group)
 	if leader == nil {

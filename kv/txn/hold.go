@@ -16,9 +16,9 @@ const maxHeldTables = 1024
 // and of its exported snapshots share the set. readers.mu guards it.
 type holdScope struct{ storages map[schema.TableID]struct{} }
 
-// HoldOnly promises that t reads only these storages, and writes nothing, until it takes another snapshot.
-// A read of another table may then fail with replica.ErrTooOld. The call does nothing and returns false
-// if earlier writes, cursors or outer statements need the snapshot.
+// HoldOnly declares that the transaction reads only these storages, and writes nothing, until it takes
+// another snapshot. A read of another table may then fail with replica.ErrTooOld. The call does nothing
+// and returns false if earlier writes, cursors or outer statements need the snapshot.
 func (sn *Snapshot) HoldOnly(storages ...schema.TableID) bool {
 	t := sn.txn
 	// Buffered writes and recorded reads are checked at the snapshot when the transaction commits.

@@ -16,11 +16,13 @@ import (
 // Derive computes the values that the indexes of a table need besides its columns.
 type Derive = indexkey.Derive
 
-// BuildIndex makes the entries of a new index of a table that the transaction has locked:
-// of the rows that were committed in transactions of their own, of those that it has
-// written itself in itself. x has its id, and tbl need not have it. It returns what Index.Since
-// is for the transaction. If the index is in no descriptor when that is over, the collector
-// removes its entries. Of two rows with equal keys in a unique index it returns a *DuplicateKeyError.
+// BuildIndex writes the entries of a new index x of a table that the transaction has locked. Separate
+// transactions write the entries of the committed rows. This transaction writes the entries of its own
+// rows. x must have its ID, but need not be in tbl yet.
+//
+// BuildIndex returns the value of Index.Since for this transaction. It returns a *DuplicateKeyError if
+// the index is unique and two rows have the same key. If no descriptor has the index when the
+// transaction ends, the collector removes its entries.
 func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index, derive Derive) (since schema.Timestamp, err error) {
 	t.indexes = append(t.indexes, cleanup.Index{Storage: tbl.Storage(), ID: x.ID})
 	x.State = schema.IndexReady
@@ -185,7 +187,7 @@ func (t indexTxn) AddRows(ctx context.Context, full *vector.Batch, locators *vec
 	return w.t.checkRoom()
 }
 
-// runAt is a run of rows that lie where r does.
+// runAt returns a run of rows that are stored in the same shard as r.
 func runAt(r *located, rows []uint16) run {
 	return run{&target{Place: r.place(), list: r.list, shard: schema.Shard{ID: r.shard}}, rows}
 }

@@ -20,13 +20,14 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// CompleteIndex makes the entries that are missing in an index which writers keep up already
-// (schema.IndexBuilding), without keeping these from the table; doc.go says how. The index is
-// the only one in tbl, and what derive gives is for it alone. The transaction is ReadCommitted,
-// has written nothing, and holds the table in ShareUpdateExclusive.
+// CompleteIndex writes the missing entries of an index that writers already maintain
+// (schema.IndexBuilding), without blocking those writers. doc.go describes the method. tbl must have
+// only that index, and derive computes only its expressions. The transaction must be ReadCommitted,
+// have no writes, and hold the table in ShareUpdateExclusive.
 //
-// When it returns nil, each row has its entry from then on. It may be called again after a
-// failure, and waits for those who have locked a row without an entry. Errors are those of BuildIndex and Lock.
+// When CompleteIndex returns nil, every row has its entry from then on. It waits for the transactions
+// that have locked a row without an entry. It may be called again after a failure. Errors are those of
+// BuildIndex and Lock.
 func (t *Txn) CompleteIndex(ctx context.Context, tbl *schema.Table, derive Derive) error {
 	c := &completion{t: t, isBlind: !tbl.Indexes[0].Unique}
 	if c.isBlind {
@@ -157,8 +158,9 @@ func (c *completion) lacking(ctx context.Context, w *table, locators *vector.Vec
 	return missing, nil
 }
 
-// lock locks loaded rows as the pass's snapshot has them, and the keys of their entries where these must be theirs
-// alone. It returns those for which it could without waiting. A row that has changed since has its entry from who changed it.
+// lock tries to lock loaded rows without waiting, together with the keys of their entries if those must
+// be unique. It returns the rows for which it has all locks. It skips a row that has changed since the
+// pass's snapshot, because the transaction that changed it has written its entry.
 func (c *completion) lock(ctx context.Context, w *table, locators *vector.Vector, rows []uint16) (_ []uint16, err error) {
 	var at located
 	wanted := make([]wantedKey, 0, len(rows))
@@ -202,7 +204,8 @@ func (c *completion) lock(ctx context.Context, w *table, locators *vector.Vector
 	return slices.DeleteFunc(rows, func(r uint16) bool { return left[r] }), nil
 }
 
-// wantedKey is what has to be locked for the entry of a row: its own key, or that of the entry.
+// wantedKey is a key that must be locked to write a row's entry. It is the key of the row or of the
+// entry.
 type wantedKey struct {
 	row   uint16
 	list  *writebuf.Buffer
@@ -211,7 +214,8 @@ type wantedKey struct {
 	key   []byte
 }
 
-// await waits, for the session of t, until who has the key now has ended: so a circle of waits is found.
+// await waits until the present holder of the key has ended. It waits in the name of t's session, so
+// that a deadlock can be detected.
 func (x *wantedKey) await(ctx context.Context, t *Txn) error {
 	once := t.db.Begin(ReadCommitted)
 	once.Locking = Locking{Session: t.locks.Session, Timeout: t.Timeout}
@@ -232,7 +236,8 @@ func (w *table) appendStoredEntry(dst []byte, i int, r uint16, at *located, ids 
 	return append(keys.AppendIndexPrefix(dst, group, in), w.entries.key...)
 }
 
-// firstAt returns the first shard of a place, and its group: the system's, which has no rows, if it is not there.
+// firstAt returns the first shard of a place, and its group. If the shard does not exist, the group is
+// the system group, which has no rows.
 func (w *table) firstAt(p layout.Place) (schema.GroupID, schema.ShardID) {
 	id := p.FirstShard(w.tbl.Storage())
 	s, _ := w.t.Snapshot.view.Shard(id)

@@ -18,10 +18,11 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Insert adds the rows of b that count; b has all columns of the table, in order,
-// behind them what schema.Table.Derived lists, and at most 65536 rows. It keeps nothing of b. It returns a *DuplicateKeyError or
-// a *TooLargeError; after any error the transaction must be rolled back, to a
-// savepoint at least.
+// Insert adds the selected rows of b to a table. b has at most 65536 rows. Its columns are those of the
+// table, in order, followed by those that schema.Table.Derived lists. Insert keeps no reference to b.
+//
+// It returns a *DuplicateKeyError for a key that is taken, and a *TooLargeError for a row or key that
+// is too long. After any error the caller must roll the transaction back, at least to a savepoint.
 func (t *Txn) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
 	if err := t.insertBatch(ctx, tbl, b); err != nil {
 		return t.Committer.explainDuplicate(ctx, err)
@@ -80,7 +81,7 @@ func (t *Txn) checkRoom() error {
 	return nil
 }
 
-// load prepares for the rows of a batch, as it is for Insert.
+// load passes a batch to the encoders of rows and index entries. b has the columns that Insert expects.
 func (w *table) load(b *vector.Batch, rows []uint16) {
 	n := len(w.tbl.Columns)
 	w.uncheckedRows = nil
@@ -88,7 +89,7 @@ func (w *table) load(b *vector.Batch, rows []uint16) {
 	w.loadEntries(b.Cols, b.Len, rows)
 }
 
-// fail notes the failure of a write.
+// fail records the first error of a write in t.broken, and returns err.
 func (t *Txn) fail(err error) error {
 	if err != nil && t.broken == nil {
 		t.broken = err
@@ -96,8 +97,8 @@ func (t *Txn) fail(err error) error {
 	return err
 }
 
-// insert adds loaded rows of a batch with the columns cols. ids are the row ids, by
-// row, of a table without a primary key.
+// insert adds the given rows of the loaded batch, whose columns are cols. If the table has no primary
+// key, ids has the row ID of each row.
 func (w *table) insert(ctx context.Context, cols []*vector.Vector, rows []uint16, ids []uint64) error {
 	runs := w.route.route(w.enc.Columns(), rows)
 	var unknown []*target
@@ -135,7 +136,7 @@ func (w *table) insert(ctx context.Context, cols []*vector.Vector, rows []uint16
 	return nil
 }
 
-// sort puts the rows of each run in the order of the table, and gives them their ids in it.
+// sort puts the rows of each run in the table's order, and assigns their row IDs in that order.
 func (w *table) sort(runs []run, rows []uint16, ids []uint64) {
 	first := ids[rows[0]]
 	w.sorted = append(w.sorted[:0], rows...)
@@ -162,7 +163,8 @@ func (w *table) sort(runs []run, rows []uint16, ids []uint64) {
 	}
 }
 
-// insertRun adds rows of one target; placed, if not nil, is told where they went.
+// insertRun adds rows that have the same target. The rows may span several shards. Unless placed is
+// nil, it is called after each part of them is written, while tg.shard is still the shard of that part.
 func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check mvcc.Check, ids []uint64, placed func(rows []uint16) error) error {
 	for len(rows) > 0 {
 		n, err := w.reserve(ctx, tg, len(rows))
@@ -171,7 +173,7 @@ func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check 
 		}
 		c := check
 		if tg.shard.ID != tg.keyShard || w.route.KeyCheck == layout.InKeyShard {
-			c = mvcc.None // judged at home
+			c = mvcc.None // the key is checked in its uniqueness shard
 		}
 		// Many new rows without a primary key go into one compressed part, which needs no key for each row.
 		if least := w.t.db.opts.packRows; w.inserting && least > 0 && n >= least && w.codec.RowID() && w.codec.Packs() {
@@ -271,7 +273,7 @@ func (w *table) put(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKin
 	return nil
 }
 
-// putKey appends a single write that changes no row: a stub, its tombstone or a lock.
+// putKey appends a single write that changes no row: a forwarding entry, its tombstone or a lock.
 func (w *table) putKey(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, check mvcc.Check, key, value []byte) error {
 	ws, err := l.Room(len(key) + len(value))
 	if err != nil {
@@ -283,9 +285,9 @@ func (w *table) putKey(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.Write
 	return l.Wrote(ws, before)
 }
 
-// insertKeyed adds rows with primary keys: it looks for duplicates among what the
-// transaction itself has written and what is committed now, and leaves the verdict on
-// what commits meanwhile to the home of each key.
+// insertKeyed adds rows to a table with a primary key. It looks for duplicates among the transaction's
+// own writes and, unless w.unseen is set, among the committed rows. Another transaction may commit the
+// same key after that lookup, so each key's uniqueness shard checks it again at the commit.
 func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []run) (err error) {
 	own, err := w.ownKeys()
 	if err != nil {
@@ -308,6 +310,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	if err := w.judgeEntries(ctx, cols, runs); err != nil {
 		return err
 	}
+	// The locks precede the lookup, so that the lookup sees the commit of a writer that held one of them.
 	if err := w.lockInserted(ctx, own, runs); err != nil {
 		return err
 	}
@@ -332,8 +335,8 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	return nil
 }
 
-// probeKeys looks up the primary keys of loaded rows at their homes, unless the transaction has written
-// them. So an update that moves its rows to another slice asks nobody.
+// probeKeys looks up the primary keys of loaded rows in their uniqueness shards. It skips the keys that
+// the transaction has written, so an update that moves its rows to another slice sends no request.
 func (w *table) probeKeys(ctx context.Context, own *keySet, seek *remotescan.Prober, runs []run) error {
 	for _, u := range runs {
 		for _, row := range u.rows {
@@ -351,7 +354,8 @@ func (w *table) probeKeys(ctx context.Context, own *keySet, seek *remotescan.Pro
 	return seek.Run(ctx)
 }
 
-// locateHome returns the buffer of the home of a key whose row belongs to tg, and sets w.locator to the key there.
+// locateHome returns the write buffer for the uniqueness shard of a key whose row belongs to tg. It
+// sets w.locator to the key's locator in that shard.
 func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (*writebuf.Buffer, error) {
 	shard, l := tg.keyShard, tg.keyList
 	if w.route.KeyCheck != layout.InRowPlace {
@@ -365,8 +369,8 @@ func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (*writeb
 	return l, nil
 }
 
-// catchUp waits until everything that was committed before the statement is applied
-// in the groups where the keys of runs are at home.
+// catchUp waits until the groups that check the keys of runs for uniqueness have applied everything
+// that was committed before the statement.
 func (w *table) catchUp(ctx context.Context, runs []run) error {
 	if w.t.statement().asksLeaders() {
 		return nil
@@ -400,7 +404,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 	return w.catchUpIn(ctx, groups)
 }
 
-// catchUpIn is catchUp for groups.
+// catchUpIn is catchUp for the given groups.
 func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{}) error {
 	if w.t.statement().asksLeaders() {
 		return nil
@@ -413,8 +417,8 @@ func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{
 		}
 		return nil
 	}
-	// The timestamp of the transaction may be old, but a duplicate is one whenever it
-	// was committed.
+	// The transaction's snapshot may be old, but a key that was committed after it is a duplicate too. So
+	// the barrier needs a new timestamp.
 	ts, _, err := w.t.db.opts.Oracle.Now(ctx, 1)
 	if err != nil {
 		return txnerr.FromGroup(err)
@@ -429,14 +433,14 @@ func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{
 
 func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotescan.Prober, u run, inClosed map[uint16][]byte) error {
 	tg := u.to
-	empty := w.unseen // or the home is, which then needs no look at single keys
+	empty := w.unseen // also set below for an empty uniqueness shard, which needs no lookups
 	if g := tg.keyList.Group.Local(); !empty && g != nil && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace && len(u.rows) > 1 {
 		var newest [1]schema.Timestamp
 		g.LastTS([]schema.ShardID{tg.keyShard}, newest[:])
 		empty = newest[0] == 0
 	}
-	// Rows whose keys this transaction has removed need no check at home any more:
-	// the removal has one. They are few, so runs of equal checks are long.
+	// A key that this transaction has removed needs no uniqueness check, because the removal is checked.
+	// Such keys are rare, so flush usually writes many rows with the same check at once.
 	from, check := 0, mvcc.Absent
 	flush := func(to int, next mvcc.Check) error {
 		if to > from {
@@ -483,7 +487,7 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotesca
 	return flush(len(u.rows), check)
 }
 
-// committed reports whether a key has a row now, by what its group has applied.
+// committed reports whether a key has a committed row, according to what its group has applied so far.
 func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *target, key []byte) (bool, error) {
 	if _, err := w.locateHome(ctx, tg, key); err != nil {
 		return false, err
@@ -496,8 +500,7 @@ func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *targ
 	return len(value) > 0, err
 }
 
-// homeOf returns the target that stands for the home of a key, in a table that has
-// shards for homes.
+// homeOf returns the target of a key's uniqueness shard, in a table that has separate shards for that.
 func (w *table) homeOf(ctx context.Context, at layout.Place, key []byte) (*target, error) {
 	h := w.route.target(w.route.KeyPlace(at, key))
 	if h.resolved {
@@ -506,8 +509,8 @@ func (w *table) homeOf(ctx context.Context, at layout.Place, key []byte) (*targe
 	return h, w.resolve(ctx, []*target{h})
 }
 
-// insertHomed adds rows whose keys are free, with stubs at home where they do not lie
-// there.
+// insertHomed adds rows for which the caller has found no duplicate. A row that is stored outside its
+// uniqueness shard also gets a forwarding entry in that shard.
 func (w *table) insertHomed(ctx context.Context, tg *target, rows []uint16, check mvcc.Check) error {
 	return w.insertRun(ctx, tg, rows, check, nil, func(rows []uint16) error {
 		if w.route.KeyCheck == layout.InRowPlace && tg.shard.ID == tg.keyShard {
@@ -524,7 +527,7 @@ func (w *table) insertHomed(ctx context.Context, tg *target, rows []uint16, chec
 	})
 }
 
-// putStub writes a stub at the home of a key whose row belongs to tg.
+// putStub writes a forwarding entry into the uniqueness shard of a key whose row belongs to tg.
 func (w *table) putStub(ctx context.Context, tg *target, check mvcc.Check, key, stub []byte) error {
 	shard, l := tg.keyShard, tg.keyList
 	if w.route.KeyCheck == layout.InKeyShard {
@@ -546,7 +549,9 @@ func (w *table) duplicate(row int) *DuplicateKeyError {
 	return e
 }
 
-// taken is duplicate for a key that somebody else's row has.
+// taken returns the error for a loaded row whose key another transaction has committed. If the primary
+// key is an arbiter of ON CONFLICT, that is a conflict and not a duplicate, because the key was free
+// when the statement looked for it.
 func (w *table) taken(row int) error {
 	d := w.duplicate(row)
 	if w.arbiters[0] && w.inserting {

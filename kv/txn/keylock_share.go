@@ -22,10 +22,10 @@ import (
 )
 
 // TryLockKey locks the row of a primary key with replica.KeyShare, and reports whether that row exists.
-// It takes one call of the row's leader, where a statement needs a timestamp, a scan and a lock.
+// It needs one call to the row's leader, whereas a statement needs a timestamp, a scan and a lock.
 //
-// It is only a shortcut, for READ COMMITTED. After false, the row may exist all the same, and the caller
-// has to look for it with a statement.
+// It is only a shortcut, for READ COMMITTED. After false the row may still exist, and the caller has to
+// look for it with a statement.
 func (rl *RowLocks) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Datum) (isLocked bool, err error) {
 	t := rl.txn
 	storage := tbl.Storage()
@@ -84,7 +84,7 @@ func (rl *RowLocks) locksByKey() bool {
 func (rl *RowLocks) rowToLock(ctx context.Context, tbl *schema.Table, key []vector.Datum) (*route.Group, []byte) {
 	t := rl.txn
 	db, storage := t.db, tbl.Storage()
-	// The row of a time-series table may lie in a part, from which only a scan can take it.
+	// The row of a time-partitioned table may be stored in a part, which only a scan can read.
 	if !rl.locksByKey() || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
 		return nil, nil
 	}

@@ -7,10 +7,9 @@ import (
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 )
 
-// keySet remembers for the primary keys that a transaction has written whether they
-// have a row now. It knows keys by 128 bits of a hash that is keyed at random, so
-// that two of a million keys are mistaken for each other with a probability below
-// 10⁻²⁶, whoever chose them.
+// keySet records, for each primary key that a transaction has written, whether the key has a row now.
+// It stores 128 bits of a randomly seeded hash in place of each key. Among a million keys, even
+// maliciously chosen ones, the probability of a collision is below 10⁻²⁶.
 type keySet struct {
 	seeds [2]maphash.Seed
 	slots []keySlot // a power of two, at most 3/4 full
@@ -160,7 +159,7 @@ func (s *keySet) has(key []byte) bool {
 	return false
 }
 
-// reserve makes room for so many more keys.
+// reserve grows the set so that n more keys fit.
 func (s *keySet) reserve(n int) {
 	size := max(8, len(s.slots))
 	for 4*(s.n+n) > 3*size {
@@ -212,7 +211,7 @@ func (w *table) ownKeys() (*keySet, error) {
 	}
 	w.keys = w.keys.emptied()
 	err := w.t.buffered.EachWrite(w.tbl.Storage(), func(k *mvcc.Write) {
-		// One home knows all about a key, in order.
+		// Only the writes to a key's uniqueness shard count. They are its whole history, in order.
 		if w.route.ChecksKeys(w.route.closed, k.Shard) && k.Kind != mvcc.Lock && !k.Index {
 			w.keys.set(k.Key, !k.Kind.Tombstone())
 		}

@@ -22,8 +22,9 @@ import (
 // later statement by itself. doc_statements.go has the proof, under "Lent transactions". loan_codec.go has
 // the state.
 
-// Loans is the part of a Txn that lets it travel. It owns the rules for what may be lent, and the format of the
-// state. What is kept during one loan is in loan at the origin, and in borrowed at the other node.
+// Loans is the part of a Txn that lends it to another node. It owns the rules for what may be lent, and
+// the format of the state. During a loan, the origin keeps its state in the type loan, and the other
+// node in the type borrowed.
 type Loans struct{ txn *Txn }
 
 // MayLend reports whether another node can run the next statement. Locking.Advisory must be set.
@@ -115,8 +116,8 @@ func (l *loan) adopt(ctx context.Context, r *wire.Reader, readTS schema.Timestam
 	}
 	t.Snapshot.view = view
 	err = t.Loans.readTables(r, func(storage schema.TableID, m tablelock.Mode, level uint32) error {
-		// The borrower has held the lock until its reply left. That equals a lock held all along, unless
-		// somebody has had a conflicting one since.
+		// The borrower has held the lock until its reply left. Taking it here equals holding it all along,
+		// unless another transaction has had a conflicting lock in between.
 		err := db.lockHere(ctx, t.holder(), storage, m, level, t.lockWait(false))
 		if err == nil && db.tables.Excluded.Since(storage, l.excluded) {
 			err = errStale

@@ -22,24 +22,26 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Locking says how a transaction locks. It may change between statements.
+// Locking configures how a transaction takes locks. The caller may change it between statements.
 type Locking struct {
-	// Session waits for the locks and holds them; 0 for a transaction by itself.
+	// Session is the session that waits for the locks and holds them. It is 0 for a transaction without
+	// one.
 	Session replica.SessionID
-	// Early makes each write lock its keys at once, waiting for other transactions, as
-	// one of several statements needs. Without it Commit does so, in the same request as
-	// everything else, but for rows whose keys change in a table with a unique index, and what Lock is asked for.
+	// Early makes each write lock its keys at once, and wait for other transactions if necessary. A
+	// transaction of several statements needs that. Without Early, the commit request takes the locks.
+	// Lock still locks at once then, and so does a write that changes a row's keys in a table with a
+	// unique index.
 	Early bool
 	// CallerRetries means that the caller reruns the transaction, with Early, after a conflict. Commit then
 	// reports a locked key as a conflict instead of waiting for it, so the transaction waits only in the retry.
 	CallerRetries bool
 	// Keys says when the keys of new rows are checked. With Early, Insert always checks them.
 	Keys KeyTiming
-	// Timeout bounds each wait for a lock; 0 is for ever.
+	// Timeout bounds each wait for a lock. 0 means no limit.
 	Timeout time.Duration
 	// DeadlockTimeout is how long a wait for a lock lasts before it looks for a deadlock; 0 is the default.
 	DeadlockTimeout time.Duration
-	// GiveWay is that of tablelock.Holder. It must be set before the first table is locked.
+	// GiveWay is passed on to tablelock.Holder. It must be set before the first table is locked.
 	GiveWay func()
 	// Advisory has the session's advisory locks, or is nil. Commit fails if they have been lost.
 	Advisory *Advisory
@@ -47,8 +49,8 @@ type Locking struct {
 	Reliance *Reliance
 }
 
-// earlyInserts bounds the keys that a transaction locks for its inserts. What it inserts
-// beyond is judged by Commit alone: who comes second hears it there.
+// earlyInserts bounds the number of keys that a transaction locks for its inserts. Further keys stay
+// unlocked until Commit. If two transactions insert such a key, the second one fails at its commit.
 const earlyInserts = 1 << 14
 
 // RowLocks is the part of a Txn that keeps track of its row locks, which the leaders of the groups store. It owns
@@ -57,16 +59,17 @@ type RowLocks struct {
 	txn *Txn
 	// groups are those with locks of the transaction.
 	groups []lockedGroup
-	// level is what new locks remember. Savepoints raise it, and so do statements.
+	// level is recorded with each new lock. Savepoints and statements raise it.
 	level uint32
-	// unlocked says that something written has no lock.
+	// unlocked means that the transaction has written a key that it could not lock.
 	unlocked bool
 	// inserted counts the keys that are locked for inserts.
 	inserted  int
 	statement statementLocks
 }
 
-// lockedGroup is a group in which a transaction has locks, and the term they hold in.
+// lockedGroup is a group in which a transaction has locks, and the leader's term in which they are
+// valid.
 type lockedGroup struct {
 	group *route.Group
 	// term is 0 until a request has succeeded.
@@ -75,13 +78,14 @@ type lockedGroup struct {
 	unwritten bool
 }
 
-// Lock locks the rows that the locators of the given rows name, in their order, and
-// appends to held those of them that are locked now; a NULL locator names none and
-// counts as locked. With replica.SkipLocked others are left out: rows that somebody else
-// has locked, and those that changed after the statement began. Errors are a
-// *LockedError, a *replica.DeadlockError, replica.ErrLockTimeout, ErrTooManyLocks or,
-// under RepeatableRead, a *ConflictError. Under ReadCommitted a row that has changed
-// makes the statement Outdated.
+// Lock locks the given rows in their order, and appends those that it has locked to held. locators
+// identifies each row. A NULL locator identifies no row, and counts as locked. With replica.SkipLocked,
+// Lock skips the rows that another transaction has locked, and those that have changed since the
+// statement began.
+//
+// Otherwise a changed row makes the statement Outdated under ReadCommitted, and causes a *ConflictError
+// under RepeatableRead. Other errors are a *LockedError, a *replica.DeadlockError,
+// replica.ErrLockTimeout and ErrTooManyLocks.
 func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vector, rows vector.Rows, s replica.Strength, wait replica.Wait, held []uint16) ([]uint16, error) {
 	w, err := t.locksRows(ctx, tbl)
 	if err != nil {
@@ -112,8 +116,8 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 	return append(held, sel...), nil
 }
 
-// LockFirst is Lock with replica.SkipLocked of the first rows that are available, at most limit. It
-// may stop earlier, and returns how many rows it has tried.
+// LockFirst locks the first available rows, at most limit of them, and skips rows as Lock does with
+// replica.SkipLocked. It may stop before it has limit rows, and returns how many rows it has tried.
 //
 // If the rows are in one group, its leader chooses among them. Otherwise workers that have read the
 // same candidates would all ask for the same first rows, and all but one would have to ask again.
@@ -276,19 +280,19 @@ func flushAll(ctx context.Context, groups []*locker, room *roomAhead) (err error
 	return err
 }
 
-// locker locks keys of a table in the order in which it is given them, with one request
-// for neighbours of one group.
+// locker locks keys of a table in the order in which they are added. Consecutive keys of one group
+// share a request.
 type locker struct {
 	w        *table
 	strength replica.Strength
 	purpose  rowlock.Purpose
 	wait     replica.Wait
-	only     bool // nothing is changed: then a row that is gone is told as a changed one
-	brief    bool // as replica.LockRequest has it
-	limit    int  // as replica.LockRequest has it
+	only     bool // the rows are locked but not written, so a deleted row is reported as a changed one
+	brief    bool // see replica.LockRequest.Brief
+	limit    int  // see replica.LockRequest.Limit
 	list     *writebuf.Buffer
 	keys     mvcc.WriteSet
-	peeked   mvcc.WriteSet // as replica.LockRequest.Peek
+	peeked   mvcc.WriteSet // see replica.LockRequest.Peek
 	got      []replica.Locked
 	// gathered has the keys that precede keys, unless isContended says that a wait is likely; see lock_gather.go.
 	gathered      []lockRun
@@ -307,8 +311,8 @@ func (k *locker) hasRoom(key []byte) bool {
 	return k.gatheredBytes+k.keys.Len()+writebuf.BlockRoom+len(key) <= replica.MaxInline
 }
 
-// add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
-// have changed, mvcc.Retract for a key that is only locked.
+// add locks a key, now or with the next flush. kind is mvcc.Lock if the leader must also report whether
+// the row has changed, and mvcc.Retract if it only has to lock the key.
 func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
 	if len(k.w.route.merged) > 0 {
 		if err := k.w.awaitTrim(ctx, shard.Start); err != nil {
@@ -342,7 +346,7 @@ func (k *locker) addPeeked(row *located) bool {
 	return true
 }
 
-// flush waits for the locks of what was added.
+// flush requests the locks of the added keys, and waits for the answer.
 func (k *locker) flush(ctx context.Context) error {
 	if k.keys.Len() == 0 && k.peeked.Len() == 0 {
 		return nil
@@ -353,7 +357,7 @@ func (k *locker) flush(ctx context.Context) error {
 	if k.purpose == rowlock.ToWatch {
 		return k.endRequest(k.send(ctx))
 	}
-	k.w.t.RowLocks.lockedIn(k.list.Group) // the group must be unlocked whatever becomes of the request
+	k.w.t.RowLocks.lockedIn(k.list.Group) // before the request, because even a failed one may leave locks
 	if beforeWait := k.beforeWait; beforeWait != nil {
 		k.wait = replica.NoWait
 		err := k.record(k.send(ctx))
@@ -369,8 +373,9 @@ func (k *locker) flush(ctx context.Context) error {
 	return k.record(k.send(ctx))
 }
 
-// stepAsideFor precedes a request for locks. A leader on another node does not tell when the request begins to wait. So
-// the statement gives up its slot for leases now, or the consumers of one blocked queue would starve all others.
+// stepAsideFor gives up the statement's admission slot for leases before a lock request that may wait
+// on another node. A remote leader does not report when the request begins to wait. If the statement
+// kept its slot, the consumers of one blocked queue would starve all others.
 func stepAsideFor(ctx context.Context, g *route.Group, wait replica.Wait) {
 	if wait == replica.WaitForLock && g.Local() == nil {
 		admission.StepAside(ctx)
@@ -471,7 +476,8 @@ func (k *locker) record(a lockAnswer) error {
 	return nil
 }
 
-// lockedIn returns what is known of the locks in a group.
+// lockedIn returns the transaction's record of its locks in a group, and adds the record if it is
+// missing.
 func (rl *RowLocks) lockedIn(g *route.Group) *lockedGroup {
 	for i := range rl.groups {
 		if rl.groups[i].group == g {
@@ -484,7 +490,7 @@ func (rl *RowLocks) lockedIn(g *route.Group) *lockedGroup {
 	return &rl.groups[len(rl.groups)-1]
 }
 
-// lockError says in this package's words why there is no lock.
+// lockError translates the error of a lock request into an error of this package.
 func (w *table) lockError(err error) error {
 	switch {
 	case errors.Is(err, replica.ErrLocked):
@@ -495,8 +501,8 @@ func (w *table) lockError(err error) error {
 	return txnerr.FromGroup(err)
 }
 
-// optional drops the error of a lock that a write can do without, since Commit takes it
-// if it must.
+// optional drops ErrTooManyLocks, and returns any other error. A write can go on without its lock,
+// because Commit locks and validates every written key.
 func (rl *RowLocks) optional(err error) error {
 	if errors.Is(err, replica.ErrTooManyLocks) {
 		rl.unlocked = true
@@ -505,12 +511,12 @@ func (rl *RowLocks) optional(err error) error {
 	return err
 }
 
-// Unlocked reports whether the transaction has written, while it locked early, what it could not lock.
+// Unlocked reports whether the transaction has written a key that it tried to lock early but could not.
 func (rl *RowLocks) Unlocked() bool { return rl.unlocked }
 
-// lockWritten locks rows that are about to be changed.
-// It reports whether they can be: after a change by others they are only locked, since
-// the statement will begin again.
+// lockWritten locks rows that are about to be changed, and reports whether the caller may write them.
+// It reports false once the statement is outdated, for example because another transaction has changed
+// one of the rows. The statement will restart then, so it only collects the locks.
 func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength) (ok bool, err error) {
 	k := locker{w: w, strength: s, purpose: rowlock.ToWrite}
 	var at located
@@ -525,8 +531,9 @@ func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows [
 	return !w.t.outdated, w.t.RowLocks.optional(err)
 }
 
-// lockKey locks a removed key that somebody else's insert may want, if the transaction locks early. The
-// keys of a batch share their requests, so the lock is certain only after awaitRemovedKeys.
+// lockKey locks a key that the transaction removes, because another transaction may want to insert it.
+// It does nothing unless the transaction locks early. The keys of a batch share their requests, so the
+// lock is certain only after awaitRemovedKeys.
 func (w *table) lockKey(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, index bool, key []byte) error {
 	if !w.t.Early {
 		return nil
@@ -551,9 +558,9 @@ func (w *table) awaitRemovedKeys(ctx context.Context) error {
 	return w.t.RowLocks.optional(k.flush(ctx))
 }
 
-// lockInserted locks the primary keys of rows to be inserted, if the transaction locks
-// early, so that what other transactions do with them is decided. It leaves out the keys that the
-// transaction has written before, because that write has locked them.
+// lockInserted locks the primary keys of rows to be inserted, if the transaction locks early. It
+// thereby waits for the outcome of other transactions that write those keys. It leaves out the keys
+// that this transaction has written before, because that write has locked them.
 func (w *table) lockInserted(ctx context.Context, own *keySet, runs []run) error {
 	k := locker{w: w, strength: replica.Update}
 	// Here the lock of a key is that of its row, which readers may hold for long. A duplicate need not wait for them.
@@ -625,7 +632,7 @@ func (w *table) refuseTakenKeys(ctx context.Context, own *keySet, runs []run) (e
 	return nil
 }
 
-// lockEntries is lockInserted for the entries of a batch that must be their row's alone.
+// lockEntries is lockInserted for the index entries of a batch that must be checked for uniqueness.
 func (w *table) lockEntries(ctx context.Context, runs []run) error {
 	k := locker{w: w, strength: replica.Update}
 	for i := range w.entries.list {
@@ -657,8 +664,9 @@ func (rl *RowLocks) insertsLocked(n int) bool {
 	return true
 }
 
-// overtaken notes that another transaction has made something that the statement would
-// have seen had it begun later. A transaction that locks early begins it again.
+// overtaken handles a conflict with a write that another transaction has committed since the statement
+// began, and returns e. Under ReadCommitted with early locks it marks the statement as outdated, so
+// that the statement restarts and sees that write.
 func (rl *RowLocks) overtaken(e *ConflictError) error {
 	t := rl.txn
 	t.outdated = t.outdated || t.Early && t.isolation == ReadCommitted
@@ -669,9 +677,8 @@ func (rl *RowLocks) overtaken(e *ConflictError) error {
 	return e
 }
 
-// Outdated reports whether the statement has met something that changed after it began.
-// What it has returned must then be dropped, and Restart called, for the statement to
-// begin again.
+// Outdated reports whether the statement has met a change that was committed after it began. The caller
+// must then discard the statement's results, call Restart, and run the statement again.
 func (t *Txn) Outdated() bool { return t.outdated }
 
 // Outdate makes the statement Outdated, because it has relied on a deposed leader.
@@ -741,10 +748,10 @@ func (rl *RowLocks) unlockRemote(groups []*route.Group, from uint32) {
 	}
 }
 
-// held returns the locks that no commit record will protect, and whose leaders therefore have
-// to confirm them after the commit has its timestamp. It leaves out those on a sole voter here,
-// whose term ends only with this process. Advisory locks matter only to a transaction that writes
-// rows or, withDDL, changes the catalog.
+// held returns the locks that no commit record will protect. Their leaders have to confirm them after
+// the commit has its timestamp. Groups whose only voter is on this node are left out, because their
+// term ends only with this process. Advisory locks are included only if the transaction writes rows or,
+// withDDL, changes the catalog.
 func (rl *RowLocks) held(withDDL bool) (held []replica.HeldLocks, err error) {
 	add := func(g *route.Group, term uint64, confirm bool) {
 		switch local := g.Local(); {

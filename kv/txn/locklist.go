@@ -9,7 +9,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 )
 
-// This file lists locks for pg_locks. Nothing here affects who gets a lock.
+// This file lists locks for pg_locks. Nothing here affects which transaction gets a lock.
 
 // TableLocks returns the table locks of this node's transactions, in no particular order.
 func (db *DB) TableLocks() []tablelock.Entry {

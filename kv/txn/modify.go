@@ -19,9 +19,9 @@ import (
 // errLocator is returned for bytes that are no locator of the table.
 var errLocator = errors.New("txn: no locator of this table")
 
-// smallUpdates is how many bytes a transaction may have written whose updates go on while the
-// disk is nearly full: the leases of a queue's messages, say, which must go on for the
-// messages to be deleted. What they replace is soon collected, so that nothing grows.
+// smallUpdates is the most bytes that a transaction may have written and still update rows while the
+// disk is nearly full. For example, consumers must be able to lease a queue's messages in order to
+// delete them. The replaced versions are soon collected, so the data does not grow.
 const smallUpdates = 1 << 20
 
 // located is a row by its locator.
@@ -31,8 +31,8 @@ type located struct {
 	rowKey []byte
 }
 
-// locate takes a locator apart. The last located row helps: neighbours are in one
-// shard.
+// locate decodes a locator. last is the row that was located before. Consecutive rows are usually in
+// one shard, so its buffer can be used again.
 func (w *table) locate(l []byte, last *located) (r located, err error) {
 	g, shard, key, err := mvcc.SplitLocator(l)
 	if err != nil || shard.Table != w.tbl.Storage() {
@@ -57,10 +57,12 @@ func (r *located) place() layout.Place {
 	return layout.Place{Start: r.shard.Start, Partition: r.shard.Partition, Tier: r.shard.Tier}
 }
 
-// Delete removes the rows that the locators of the given rows name: each once, and
-// each as a scan of this statement gave it. old has the same rows with all columns of
-// the table and what schema.Table.Derived lists; it may be nil when the table has no
-// indexes and no RecordedColumns. If it has the time column, ChangedSince reports the row's time and not its whole slice.
+// Delete removes the given rows. Their locators must come from a scan of this statement, and each may
+// occur only once.
+//
+// old has the same rows, with all columns of the table and those that schema.Table.Derived lists. It
+// may be nil if the table has no indexes and no RecordedColumns. If old has the time column,
+// ChangedSince reports the row's time and not its whole slice.
 func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Vector, rows vector.Rows, old *vector.Batch) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
@@ -118,7 +120,8 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	return t.record(tbl, schema.OpDelete, rows, nil, old)
 }
 
-// delete removes a row, and its stub if it does not lie at home. row is its position in the old rows.
+// delete removes a row, and its forwarding entry if it is stored outside its uniqueness shard. row is
+// its position in the old rows.
 func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16) error {
 	w.removedRows = true
 	ws, err := r.list.Room(len(r.rowKey))
@@ -156,7 +159,8 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16)
 	return w.putKey(l, home, mvcc.Retract, mvcc.Unchanged, r.rowKey, nil)
 }
 
-// homeOfRow returns the home of a row that lies elsewhere.
+// homeOfRow returns the uniqueness shard of a row that is stored in another shard, and that shard's
+// buffer.
 func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *writebuf.Buffer, error) {
 	if w.route.KeyCheck == layout.InKeyShard {
 		h, err := w.homeOf(ctx, r.place(), r.rowKey)
@@ -173,10 +177,11 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *wri
 	return id, w.t.buffer(s.Group), nil
 }
 
-// Update replaces the rows that locators name by the rows of b that count: row i of
-// locators is row i of b, each locator comes once, and as a scan of this statement
-// gave it. All columns may change; a row whose key, time or partition changes moves.
-// b is as for Insert, old has the rows as they are, as for Delete. Errors are those of
+// Update replaces stored rows with the selected rows of b. Row i of locators identifies the row that
+// row i of b replaces. The locators must come from a scan of this statement, and each may occur only
+// once. b is as for Insert, and old has the present values, as for Delete.
+//
+// All columns may change. A row moves if its key, time or partition changes. Errors are those of
 // Insert.
 func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
 	same, err := t.checkReplaced(ctx, tbl, locators, b)
@@ -240,8 +245,10 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 	return t.fail(err)
 }
 
-// strengthOf returns how loaded rows must be locked before they take the place of those that locators name, which
-// are old. Who needs a row for its keys alone does not mind if these stay, and the row stays where his lock is.
+// strengthOf returns the lock strength for replacing the rows of old with the loaded rows. A
+// transaction that only refers to a row's keys does not conflict with the update if those keys stay the
+// same, and if the row does not move away from that transaction's lock. replica.NoKeyUpdate suffices
+// then.
 func (w *table) strengthOf(locators *vector.Vector, old *vector.Batch, rows []uint16) (_ replica.Strength, err error) {
 	var at located
 	for _, row := range rows {
@@ -283,8 +290,8 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 	if w.codec.RowID() {
 		ids = make([]uint64, b.Len)
 	}
-	// First all rows that stay, in runs of one shard, then those that move: their
-	// removals before their insertions, so that keys may change places.
+	// The rows that stay in place come first, in runs of one shard. The rows that move are then all
+	// removed before any is inserted, so that two rows can swap their keys.
 	ownEntries, err := w.ownEntries()
 	if err != nil {
 		return err
@@ -357,7 +364,7 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 	return w.move(ctx, own, locators, b.Cols, move, ids)
 }
 
-// sameKey reports whether a loaded row has the key of a stored one, but for its id.
+// sameKey reports whether a loaded row has the key of a stored row, ignoring the row ID.
 func (w *table) sameKey(row int, rowKey []byte) bool {
 	if w.codec.RowID() {
 		rowKey = rowKey[:len(rowKey)-mvcc.RowIDLen]

@@ -301,7 +301,8 @@ var errBehind = fmt.Errorf("%w: this node's copy of the metadata is out of date"
 // returns the view of the shards.
 func (db *DB) awaitViews(ctx context.Context, rev int64) (v *cluster.View, err error) {
 	v, p := db.opts.Cluster.View(), db.opts.Peers
-	// In a cluster the catalog and the table locks have watches of their own, which may be behind that of the shards.
+	// In a cluster the catalog and the table locks have their own watches, which may lag behind that of
+	// the shards.
 	if v.Rev() >= rev && (!db.shared() || db.viewsReached(v.Rev())) {
 		return v, nil
 	}

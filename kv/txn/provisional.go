@@ -69,7 +69,7 @@ func (f *Footprint) Add(t *schema.Table, isWritten bool) {
 	}
 }
 
-// home is where a statement reads, for one state of the shards.
+// home describes the group in which a statement reads. It is valid for one revision of the shards.
 type home struct {
 	shardsRev int64
 	group     schema.GroupID
@@ -178,7 +178,7 @@ func (db *DB) noteFresh(ts schema.Timestamp) {
 	db.baseline.freshAt = time.Now()
 }
 
-// AllowsProvisional reports whether BeginProvisional can be of use: this node is in a cluster.
+// AllowsProvisional reports whether BeginProvisional can help, which it does only in a cluster.
 func (db *DB) AllowsProvisional() bool {
 	return db.shared()
 }
@@ -370,8 +370,8 @@ func (p *provisional) beforeRead(ctx context.Context) error {
 	return p.t.Confirm(ctx)
 }
 
-// beforeCommit confirms the statement, unless its commit will: that takes an entry in the log of the
-// group that it has read.
+// beforeCommit confirms the statement, unless its commit will do so. That is the case for a one-phase
+// commit in the group that the statement has read.
 func (p *provisional) beforeCommit(ctx context.Context, parts []participant, onePhase bool) error {
 	switch {
 	case p == nil:

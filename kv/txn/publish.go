@@ -22,24 +22,25 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// With is what a change of the metadata is told that commits together with rows.
+// With is what CommitWith passes to the change of the metadata that commits together with the rows.
 type With struct {
-	// Decision, unless "", has to be stored in one with the change: from then on the rows
-	// are committed, and FinishDecisions sees to it after a crash.
+	// Decision, unless it is empty, must be stored atomically with the change. The rows are committed
+	// from then on, and FinishDecisions completes their commit after a crash.
 	Decision string
 	// Since is a timestamp above that of every commit that has ended and of every
 	// statement that does not see the change, and below that of the rows.
 	Since schema.Timestamp
-	// Tables are the versions of the tables written that others may have changed: the
-	// change must fail unless they are so.
+	// Tables has the versions of the written tables that other transactions may have changed. The change
+	// must fail unless the tables still have these versions.
 	Tables map[schema.TableID]uint32
 }
 
-// CommitWith is Commit of a transaction that is one with a change of the metadata, which
-// publish makes: both happen, or neither, and nobody sees one without the other. Publish
-// is called when all groups have promised to commit, and is the commit point. Its error
-// means that the change was not made, but for etcd.ErrClosed and etcd.ErrUnavailable, which
-// become ErrUnknown unless etcd.ErrNotWritten accompanies them.
+// CommitWith commits the transaction atomically with a change of the metadata, which publish makes. No
+// reader sees one without the other. publish is called when all groups have prepared, and is the commit
+// point.
+//
+// An error of publish must mean that the change was not made. The exceptions are etcd.ErrClosed and
+// etcd.ErrUnavailable, which become ErrUnknown unless etcd.ErrNotWritten accompanies them.
 func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, with With) error) error {
 	err := t.Committer.protectLockedRows(ctx)
 	if err == nil {
@@ -119,7 +120,8 @@ func (cm *Committer) protectLockedRows(ctx context.Context) error {
 	return nil
 }
 
-// publish makes the change and carries out what it decides.
+// publish makes the change of the metadata, and then has the groups resolve the transaction
+// accordingly.
 func (cm *Committer) publish(ctx context.Context, publish func(ctx context.Context, with With) error, r resolution) error {
 	t := cm.txn
 	with := With{Tables: map[schema.TableID]uint32{}}
@@ -128,7 +130,7 @@ func (cm *Committer) publish(ctx context.Context, publish func(ctx context.Conte
 	}
 	var err error
 	r.outcome, err = cm.decide(ctx, publish, with, r.anchor)
-	// After ErrUnknown the decision may be stored, so the groups must keep their promises.
+	// After ErrUnknown the decision may be stored, so the groups must stay prepared.
 	switch {
 	case err == nil:
 		cm.committedAt = r.outcome.TS

@@ -36,7 +36,8 @@ func (t *Txn) checkQuota(tbl *schema.Table, b *vector.Batch) error {
 	return nil
 }
 
-// isFull asks no other node: the size is what the groups' leaders have last published, plus what the transaction has added.
+// isFull reports whether a table has reached its MaxSize and the transaction is not exempt. It asks no
+// other node. The size is what the leaders have last published, plus what the transaction has added.
 func (t *Txn) isFull(tbl *schema.Table) bool {
 	_, size, _ := t.db.opts.Cluster.View().TableRows(tbl.Storage())
 	return size+t.added[tbl.Storage()] >= tbl.MaxSize && (t.IsExempt == nil || !t.IsExempt(tbl))

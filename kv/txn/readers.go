@@ -8,14 +8,14 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// readers knows the timestamps at which open transactions read, and at which their
-// writes were checked: versions that only older reads could see are garbage.
+// readers tracks the timestamps at which open transactions read, and at which their writes are checked.
+// Versions that only older reads could see are garbage.
 type readers struct {
 	mu sync.Mutex
 	// open are the transactions that hold a timestamp, Snapshot.hold.
 	open map[*Txn]struct{}
-	// newest is the highest timestamp at which anything has been read: all that comes
-	// reads above it, except AutocommitStatements.
+	// newest is the highest timestamp at which anything has been read. All later statements read above
+	// it, except those of AutocommitStatement.
 	newest schema.Timestamp
 	// released is the highest horizon so far. An AutocommitStatement may read below newest, but not below
 	// released, nor below floor, which was taken after the catalog had these definitions.
@@ -25,8 +25,8 @@ type readers struct {
 	recent [2]schema.Timestamp
 }
 
-// enter holds for t what it may read from now on. A transaction that has written keeps
-// the timestamp that it held before: its writes are checked at it.
+// enter keeps the versions that t may read from now on from being collected. A transaction that has
+// written keeps its earlier hold, because its writes are checked at that timestamp.
 func (r *readers) enter(t *Txn) {
 	if t.Snapshot.hold != 0 && t.Snapshot.scope == nil && (len(t.buffered.Buffers) > 0 || t.nesting.needsOldSnapshot()) {
 		return

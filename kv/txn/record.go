@@ -21,9 +21,9 @@ type Change struct {
 // AddRecord is the signature of Txn.AddRecord.
 type AddRecord = func(changes, gap int, data []byte) error
 
-// AddRecord adds a record of so many changes for change feeds (package feed). At least gap unused positions will
-// separate the transaction's last change from its commit. The record is committed and rolled back like a row, and
-// data is copied.
+// AddRecord adds a record for change feeds (package feed), which has the given number of changes. At
+// least gap unused positions will separate the transaction's last change from its commit. The record is
+// committed and rolled back like a row. data is copied.
 func (t *Txn) AddRecord(changes, gap int, data []byte) error {
 	if err := cmp.Or(t.usable(), t.broken); err != nil {
 		return err

@@ -21,8 +21,8 @@ import (
 
 var errReferenceRefused = errors.New("txn: a referenced row is missing, locked or unavailable")
 
-// AllowsReferences reports whether ReferAtCommit can be of use for the rows of a table: their keys say
-// where they are, and this node is in a cluster.
+// AllowsReferences reports whether ReferAtCommit can help for the rows of a table. It can if this node
+// is in a cluster, and a row's key determines its shard.
 func (db *DB) AllowsReferences(tbl *schema.Table) bool {
 	return db.shared() && !tbl.Sliced() && layout.Of(tbl).KeyCheck == layout.InRowPlace
 }

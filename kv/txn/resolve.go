@@ -16,8 +16,8 @@ import (
 
 const (
 	resolveWorkers = 4
-	// resolveQueue bounds the transactions that are committed and not carried out in
-	// all groups; beyond it Commit carries out its own.
+	// resolveQueue bounds the committed transactions that wait to be resolved in the background. When the
+	// queue is full, Commit resolves its transaction itself.
 	resolveQueue   = 1024
 	resolveTries   = 5
 	resolvePause   = 50 * time.Millisecond
@@ -26,7 +26,7 @@ const (
 	releaseTimeout = 10 * time.Second
 )
 
-// resolution is a decided transaction that its groups have to carry out.
+// resolution is a decided transaction that its groups have to resolve.
 type resolution struct {
 	txn     replica.TxnID
 	outcome replica.Outcome
@@ -48,7 +48,7 @@ func (j *resolution) resolve(ctx context.Context) error {
 	})...)
 }
 
-// resolver carries out decisions in the background.
+// resolver resolves decided transactions in the background.
 type resolver struct {
 	db   *DB
 	jobs chan resolution
@@ -70,7 +70,7 @@ func (r *resolver) start(db *DB) {
 	}
 }
 
-// add hands a resolution over, or carries it out at once when too many wait.
+// add queues a resolution. It runs the resolution itself if the queue is full or closed.
 func (r *resolver) add(j resolution) {
 	r.mu.RLock()
 	if !r.closed {
@@ -85,7 +85,7 @@ func (r *resolver) add(j resolution) {
 	r.run(j)
 }
 
-// close carries out what waits.
+// close finishes the queued resolutions, and stops the resolver.
 func (r *resolver) close() {
 	r.mu.Lock()
 	r.closed = true
@@ -94,8 +94,8 @@ func (r *resolver) close() {
 	r.wg.Wait()
 }
 
-// run tells all groups, a few times; what fails for good is left to the sweepers of
-// the groups, which find it by themselves.
+// run resolves a transaction in all its groups, with a few retries. If it still fails, the groups'
+// sweepers find the transaction and resolve it.
 func (r *resolver) run(j resolution) {
 	ctx, cancel := context.WithTimeout(r.db.halted, resolveTimeout)
 	defer cancel()
@@ -127,9 +127,9 @@ func (db *DB) release(ctx context.Context, txn replica.TxnID, groups []*route.Gr
 	return txnerr.FromGroup(j.resolve(ctx))
 }
 
-// abort decides against a transaction that may be prepared somewhere, and tells its
-// groups. What cannot be done now the groups' sweepers do later; until then
-// readers take the transaction for undecided.
+// abort records the abort of a transaction that may be prepared in some groups, and resolves it there.
+// If that fails, the groups' sweepers do it later. Readers treat the transaction as undecided until
+// then.
 func (db *DB) abort(txn replica.TxnID, anchor *route.Group, groups []*route.Group) {
 	ctx, cancel := context.WithTimeout(db.halted, releaseTimeout)
 	defer cancel()

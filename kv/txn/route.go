@@ -30,7 +30,8 @@ type router struct {
 	// closed has the table's closed shards. The lock keeps others from closing.
 	closed cluster.Closures
 
-	// Of the batch: the rows in the order of their targets, and the runs of it.
+	// These fields are for the current batch. They have its rows, ordered by target, and the runs of
+	// those rows.
 	order []uint16
 	runs  []run
 	buf   []byte
@@ -54,7 +55,7 @@ type target struct {
 	// keyShard checks the primary keys of the place, and keyList is the buffer of its group.
 	keyShard schema.ShardID
 	keyList  *writebuf.Buffer
-	// granted is how many more rows the group has promised; unused without a cap.
+	// granted is how many more rows the group has reserved. It is unused if the table has no row limit.
 	granted int64
 	// overflowed is set once the transaction has found a shard of the place full.
 	overflowed bool

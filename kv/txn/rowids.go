@@ -50,7 +50,7 @@ type idPool struct {
 	filledAt  time.Time
 }
 
-// take removes n IDs from the pool, if it has so many recent ones above a timestamp.
+// take removes n IDs from the pool, if it has n recent ones that are greater than above.
 func (p *idPool) take(n int, above schema.Timestamp) (first schema.Timestamp, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -106,16 +106,17 @@ func (db *DB) Visit(ctx context.Context, request []byte) (*remotescan.Visit, err
 	return db.sites.Visit(ctx, request)
 }
 
-// Fetch appends the rows that the locators of the given rows name to dst, in that
-// order and as the statement sees them: the columns with the given ordinals, or
-// Locator. The locators are of rows that the statement sees.
+// Fetch reads the given rows by their locators, and appends them to dst in the same order. The rows
+// must be visible to the statement, and have the values that it sees. columns has the ordinals of the
+// wanted columns, or Locator.
 func (t *Txn) Fetch(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, rows vector.Rows, dst *vector.Builder) error {
 	_, err := t.fetch(ctx, tbl, columns, locators, rows.Selection(), dst, true)
 	return err
 }
 
-// FetchSome is Fetch of the first of the rows, which may be in any order. It stops after about
-// mvcc.MorselBytes, because rows can be wide, and returns how many it has appended: at least one.
+// FetchSome is Fetch for a prefix of rows, which need not be sorted. It stops after about
+// mvcc.MorselBytes, because rows can be wide. It returns how many rows it has appended, which is at
+// least one.
 func (t *Txn) FetchSome(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, rows []uint16, dst *vector.Builder) (int, error) {
 	return t.fetch(ctx, tbl, columns, locators, rows, dst, false)
 }

@@ -135,7 +135,8 @@ func (c *scheduledCommit) finish(o replica.Outcome, err error) error {
 	if c.endBeforeUnlocking() {
 		return nil
 	}
-	// The transaction has committed, but the client must not hear that while others might not see it.
+	// The transaction has committed, but the client must not get a success while others might not see its
+	// writes.
 	return fmt.Errorf("%w: transaction %s", ErrUnknown, c.t.id)
 }
 

@@ -20,8 +20,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Expect finds the shards of rows that Insert will get, and makes those that do not exist: many
-// at once take hardly longer than one. Batches are as for Insert, and valid until the next.
+// Expect creates in advance the missing shards for rows that Insert will get. Creating many shards at
+// once takes hardly longer than creating one. The batches are as for Insert, and each must stay valid
+// until the next.
 func (t *Txn) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*vector.Batch]) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
@@ -156,8 +157,8 @@ func (w *table) next(ctx context.Context, tg *target) error {
 	return nil
 }
 
-// reserve makes sure that the target takes at least one of n more rows, and returns
-// how many it takes. Who inserts them subtracts them from tg.granted.
+// reserve makes sure that the target can take at least one of n more rows, and returns how many it can
+// take. The caller subtracts the rows that it inserts from tg.granted.
 func (w *table) reserve(ctx context.Context, tg *target, n int) (int, error) {
 	if w.tbl.MaxRows == 0 || tg.shard.ID.Index() {
 		return n, nil
@@ -224,9 +225,9 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 	})
 }
 
-// openShards returns the shards with the given ids, all of a table, ready to take
-// writes; beside is as cluster.CreateShards takes it. The order is the one of X1: create,
-// announce, open, write.
+// openShards returns the shards of a table with the given IDs, ready to take writes. It creates,
+// announces and opens them as necessary, in the order of X1. beside is passed on to
+// cluster.CreateShards.
 func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.ShardID, beside schema.GroupID) ([]schema.Shard, error) {
 	if want := db.missingShards(ids); len(want) > 0 {
 		db.states.forgetOpened(want)
@@ -281,7 +282,7 @@ func (db *DB) openInGroups(ctx context.Context, shards []schema.Shard, maxRows, 
 	if len(open) == 0 {
 		return nil
 	}
-	// Whoever made a shard that we found may not have announced it yet.
+	// Another transaction may have created one of the shards, and not have announced it yet.
 	if err := db.announce(ctx, rev); err != nil {
 		return err
 	}
@@ -299,8 +300,8 @@ func (db *DB) openInGroups(ctx context.Context, shards []schema.Shard, maxRows, 
 	return nil
 }
 
-// stateKeeper tells the metadata which shards are open and full, a little later and
-// many at once: nothing but displays and short cuts depend on it.
+// stateKeeper records in the metadata which shards are open or full. It does so in batches and after a
+// delay, because only displays and shortcuts depend on these states.
 type stateKeeper struct {
 	db *DB
 	// flushing is held while states are written.
@@ -348,7 +349,7 @@ func (k *stateKeeper) forgetOpened(ids []schema.ShardID) {
 	}
 }
 
-// flush writes what has been noted; what fails stays as it is.
+// flush writes the noted states. It does not retry a write that fails.
 func (k *stateKeeper) flush() {
 	ctx, cancel := context.WithTimeout(k.db.halted, 5*time.Second)
 	defer cancel()
@@ -375,8 +376,8 @@ func (k *stateKeeper) flush() {
 	}
 }
 
-// forget drops what has been noted of a table, and returns when none of it is being
-// written: a shard that is made again later must begin as one that is not open.
+// forget discards the noted states of a table's shards, and waits for a running flush. A shard that is
+// created again later must not be marked as open by an old note.
 func (k *stateKeeper) forget(id schema.TableID) {
 	k.flushing.Lock()
 	defer k.flushing.Unlock()

@@ -13,8 +13,9 @@ import (
 // trip of that reservation in two ways. If the shard is large, the commit finds the room. Otherwise the lease
 // expects the shard that the last lease has used, and reserves there while it locks its rows.
 
-// statementsPerShard is how many statements like the present one must fit into a shard for it to do without
-// a reservation. About one in so many then fails to commit, because it meets the cap.
+// statementsPerShard is how many statements like the present one must fit into a shard for the
+// statement to skip its reservation. About one in that many commits then fails, because it reaches the
+// row limit.
 const statementsPerShard = 1000
 
 // leavesRoomToCommit reports whether n more rows of a target go without a reservation. That suits a small
@@ -40,7 +41,7 @@ func (d *destinations) of(storage schema.TableID) *atomic.Pointer[schema.ShardID
 type roomAhead struct {
 	list  *writebuf.Buffer
 	shard schema.ShardID
-	// granted is the part of wanted that the leader has promised, and no target has taken yet.
+	// granted is the part of wanted that the leader has reserved, and no target has taken yet.
 	wanted, granted int64
 }
 

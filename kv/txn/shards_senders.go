@@ -13,7 +13,7 @@ import (
 // The current slice of a table is in one group, which would bound the rate of its appends however many nodes there
 // are. So a node that receives a steady stream of rows gives the slice a further shard, in a group that it leads itself.
 // That is an overflow shard like any other, except that the earlier ones stay open. It needs a table without unique keys,
-// whose rows may lie in any shard of their slice.
+// whose rows may be stored in any shard of their slice.
 
 const (
 	// A node's appends to a table are a stream once they have reached streamRows in each of streamSeconds seconds.
@@ -116,7 +116,8 @@ func (w *table) shardForRows(view *cluster.View, shards []schema.Shard, from uin
 		if s.ID.Sequence < from || s.State != schema.ShardOpen && s.State != schema.ShardPre {
 			continue
 		}
-		// Without a stream, the first open shard is the likeliest to be beside the other tables of the transaction.
+		// Without a stream, the first open shard is the likeliest to share a group with the transaction's
+		// other tables.
 		if !isFlowing || db.Leads(s.Group) {
 			return s.ID, 0
 		}

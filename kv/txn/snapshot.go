@@ -20,8 +20,8 @@ import (
 type Snapshot struct {
 	txn *Txn
 
-	// readTS is what the statement reads at, 0 before the first; view is new enough
-	// for it; barriers are the groups that have all of it.
+	// readTS is the statement's read timestamp, and 0 before the first statement. view is new enough for
+	// readTS. barriers has the groups whose read barrier has been passed at readTS.
 	readTS schema.Timestamp
 	view   *cluster.View
 	// firstView is the view of the snapshot that a RepeatableRead transaction keeps, once view has moved on.
@@ -30,8 +30,8 @@ type Snapshot struct {
 	moment   uint64
 	changes  uint64
 	barriers localscan.Barriers
-	// present is readTS or, when that is in the past, a timestamp taken since: groups refuse to
-	// wait for one below their horizon.
+	// present equals readTS, unless the transaction reads the past. It is a newer timestamp then, because
+	// groups refuse a barrier below their horizon.
 	present schema.Timestamp
 	// vouched has the leaders that the statement's barriers need not confirm, or is nil. It counts only
 	// while view has the PlacementRev vouchedFor.
@@ -47,7 +47,7 @@ type Snapshot struct {
 	reads      *readset.Set
 	readsSince schema.Timestamp
 
-	// hold is the timestamp from which on the transaction may need versions: of readers.
+	// hold is the oldest timestamp whose versions the transaction may need; see readers.
 	hold schema.Timestamp
 	// scope limits hold to some tables, or is nil.
 	scope *holdScope
@@ -107,8 +107,9 @@ func (sn *Snapshot) take(ctx context.Context, reliance *Reliance) (schema.Timest
 	return ts, view, nil
 }
 
-// Newest lets the statements that f runs see what is committed by now, also under RepeatableRead: for
-// checks that must not miss what others have done. The transaction has written before.
+// Newest runs f, whose statements see everything that is committed by now, even under RepeatableRead.
+// It serves checks that must not miss the writes of other transactions. The transaction must have
+// written before.
 func (sn *Snapshot) Newest(f func() error) error {
 	t := sn.txn
 	if t.isolation == ReadCommitted {
@@ -124,9 +125,9 @@ func (sn *Snapshot) Newest(f func() error) error {
 	return f()
 }
 
-// ReadAt makes all statements of the transaction read at a timestamp that is over: at or
-// below one that the oracle has given. It comes before the first statement, and the
-// transaction must not write. Scans of tables of which it may miss something return a *read.PastError.
+// ReadAt makes all statements of the transaction read at a past timestamp, which must be at or below
+// one that the oracle has issued. The call must precede the first statement, and the transaction must
+// not write. A scan returns a *read.PastError if its table may have lost versions that it needs.
 func (sn *Snapshot) ReadAt(ctx context.Context, at schema.Timestamp) error {
 	t := sn.txn
 	if err := t.usable(); err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// statement is all that the read path sees of a transaction: the localscan.Owner and the
-// remotescan.Coordinator of its current statement.
+// statement is the read path's view of a transaction. It is the localscan.Owner and the
+// remotescan.Coordinator of the current statement.
 type statement struct{ t *Txn }
 
 func (t *Txn) statement() statement { return statement{t} }
@@ -31,8 +31,8 @@ func (s statement) local() *localscan.Snapshot {
 	}
 }
 
-// vouched returns the leaders that the statement need not confirm. A move of shards voids the list: a
-// leader may have been deposed since, and then lacks the shards that have come to its group.
+// vouched returns the leaders that the statement need not confirm. A move of shards invalidates the
+// list, because a leader that has been deposed since lacks the shards that have moved to its group.
 func (s statement) vouched() *replica.Vouched {
 	if t := s.t; t.Snapshot.vouched != nil && t.Snapshot.view.PlacementRev() == t.Snapshot.vouchedFor {
 		return t.Snapshot.vouched

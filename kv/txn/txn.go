@@ -21,7 +21,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Isolation is how much a transaction sees of others that commit beside it.
+// Isolation says how much a transaction sees of the transactions that commit while it runs.
 type Isolation uint8
 
 const (
@@ -34,8 +34,9 @@ const (
 	Serializable
 )
 
-// Txn is one transaction. It belongs to one goroutine, but for the Readers of its
-// scans. Its own methods are the steps of its life, and what the executor's operators call. Its parts have the rest.
+// Txn is one transaction. Only one goroutine may use it at a time, but the Readers of its scans may run
+// concurrently. Its own methods begin statements, read, write, lock and end the transaction. The other
+// methods belong to its parts, such as Snapshot.
 type Txn struct {
 	// The parts point back to the Txn, which therefore must not be copied.
 	Snapshot  Snapshot
@@ -45,11 +46,13 @@ type Txn struct {
 
 	Locking
 	Bypass Bypass
-	// OnDelete, unless nil, is told that a table with a Gate loses a row whose time lies in [first, last].
+	// OnDelete, unless nil, is called when a table with a Gate loses a row whose time is in [first,
+	// last].
 	OnDelete func(t *schema.Table, first, last int64) error
 	// IsExempt, unless nil, reports whether the transaction may exceed the MaxSize of a table.
 	IsExempt func(*schema.Table) bool
-	// added has the bytes that it has added to each storage with a MaxSize, since it was last rolled back in part.
+	// added has the bytes that the transaction has added to each storage with a MaxSize. RollbackTo
+	// clears it.
 	added map[schema.TableID]int64
 
 	db *DB
@@ -58,8 +61,8 @@ type Txn struct {
 	// also Snapshot.reads.
 	isolation Isolation
 	done      bool
-	// guarded: who runs the transaction holds the lock of the table that it writes, or
-	// nobody else knows the table.
+	// guarded means that the catalog cannot change the table that the transaction writes. Either the
+	// caller holds the table's lock, or no other transaction knows the table.
 	guarded bool
 	// restores allows rows up to writebuf.MaxRestoredRow.
 	restores bool
@@ -68,18 +71,19 @@ type Txn struct {
 	kept []schema.TableID
 	// barred are the storages of overdue decisions; see awaitDecisions.
 	barred []schema.TableID
-	// broken is why the last write failed: what it did is undone by RollbackTo, or by
-	// Commit, which then rolls back.
+	// broken is the error of a write that has failed, and may be incomplete. RollbackTo and Restart undo
+	// the write and clear broken. Commit rolls the transaction back while it is set.
 	broken error
-	// doomed is like broken, but no savepoint helps.
+	// doomed is like broken, but a rollback to a savepoint does not clear it.
 	doomed error
 
 	// provisional is set if the statement has begun without a timestamp of its own.
 	provisional *provisional
 	// guest is set if the transaction belongs to a job of another node.
 	guest *Guest
-	// stamped is when the newest timestamp, lastStamp, was taken; spareIDs more follow it, which
-	// serve as row ids. Both spare calls to the oracle, and are used in a cluster only.
+	// lastStamp is the newest timestamp that the transaction has taken, and stamped is when it did so.
+	// The spareIDs timestamps after it are reserved as row IDs. These fields save calls to the oracle,
+	// and are used only in a cluster.
 	stamped   time.Time
 	lastStamp schema.Timestamp
 	spareIDs  int
@@ -90,11 +94,11 @@ type Txn struct {
 	level uint32
 	// advisory has the advisory locks that end with the transaction; nil for none.
 	advisory *Advisory
-	// outdated: the statement has to begin again.
+	// outdated means that the statement has to restart; see Outdated.
 	outdated bool
 
-	// indexes are those that the transaction has built, or whose table it may have changed: some may be
-	// in no descriptor when it is over.
+	// indexes are those that the transaction has built, and those of tables that it may have changed.
+	// When the transaction ends, package cleanup removes the entries of any that no descriptor has.
 	indexes []cleanup.Index
 
 	nesting nesting
@@ -142,7 +146,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		return err
 	}
 	if t.outdated {
-		return ErrConflict // nobody has begun the last one again
+		return ErrConflict // the caller has not restarted the previous statement
 	}
 	if err := t.Confirm(ctx); err != nil {
 		return err
@@ -159,8 +163,9 @@ func (t *Txn) Statement(ctx context.Context) error {
 	t.Snapshot.changes = t.db.tables.Changed.Now()
 	moment := t.db.Leaders.Emptied.Now()
 	if t.isolation == RepeatableRead && t.Snapshot.readTS != 0 {
-		// The snapshot may lie between another node's change of the catalog and the commit of its rows.
-		// Only a finished decision tells that those rows are too new; without it they seem to be missing.
+		// The snapshot may be from after another node's change of the catalog, but before the commit of its
+		// rows. Those rows would seem to be missing. Once the decision is finished, they are recognized as
+		// too new.
 		if t.db.shared() {
 			if err := t.awaitDecisions(ctx); err != nil {
 				return err
@@ -198,7 +203,8 @@ func (t *Txn) buffer(id schema.GroupID) *writebuf.Buffer {
 	return t.buffered.Add(t.db.leader(id), !t.Early)
 }
 
-// register has to come before the first request that leaves something with a leader.
+// register makes this node report the transaction as open when a leader asks. It must precede the first
+// request that leaves locks or writes with a leader, or the leader's sweeper could remove them.
 func (t *Txn) register() {
 	if !t.registered {
 		t.registered = true
@@ -209,7 +215,7 @@ func (t *Txn) register() {
 // MaxTxnBytes returns the bound on what one transaction writes.
 func (db *DB) MaxTxnBytes() int64 { return db.opts.MaxTxnBytes }
 
-// usable returns why the transaction takes no statement.
+// usable returns an error if the transaction cannot run another statement.
 func (t *Txn) usable() error {
 	switch {
 	case t.done:
@@ -220,11 +226,12 @@ func (t *Txn) usable() error {
 	return t.doomed
 }
 
-// table is what a transaction keeps of a table that it writes.
+// table is a transaction's state for a table whose rows it writes or locks.
 type table struct {
 	t   *Txn
 	tbl *schema.Table
-	// version is that of the descriptor of the first write: the one that others know.
+	// version is the descriptor's version at the first write, which is the one that other transactions
+	// know.
 	version  uint32
 	codec    *mvcc.Codec
 	unpacker *mvcc.Codec // nil until inBuffers needs it
@@ -234,28 +241,28 @@ type table struct {
 	directed bool
 	// hasAnnounced is set by announceClosing.
 	hasAnnounced bool
-	// keys tells which primary keys the transaction has made and removed; nil for a
-	// table without one, and when it has to be made anew (stale).
+	// keys records which primary keys the transaction has inserted and removed. It is nil for a table
+	// without a primary key. stale means that keys must be rebuilt from the writes.
 	keys    *keySet
 	stale   bool
 	ids     []uint64 // memory for row ids of a batch, by row
 	part    []byte   // memory for a part
-	locator []byte   // memory for one
+	locator []byte   // memory for a locator
 	sorter  layout.Sorter
 	sorted  []uint16 // rows in the order of the table
 	entries entries
-	// arbiters are the unique indexes, 0 the primary key, that the statement asks for
-	// Conflicts before it inserts; everArbiter those that one of the transaction did.
+	// arbiters are the unique indexes for which the statement calls Conflicts before it inserts. ID 0
+	// stands for the primary key. everArbiter has the arbiters of all statements of the transaction.
 	arbiters, everArbiter map[schema.TableID]bool
 	// isWritten is false while the transaction only locks rows. Others may then Redefine the table.
 	isWritten bool
-	// undone: the table may be another one since a RollbackTo.
+	// undone means that RollbackTo may have undone a change of the table, so the descriptor may be stale.
 	undone bool
-	// inserting: the rows being stored are new to the table, not moved in it.
+	// inserting means that the rows being stored are new, and not rows that an update moves.
 	inserting bool
 	// inserted counts the rows that were given to Insert.
 	inserted int64
-	// unseen: nobody looks whether their keys are taken before Commit does.
+	// unseen means that the keys being inserted are not looked up among the committed rows before Commit.
 	unseen bool
 	// uncheckedRows are the loaded rows whose keys noteUnchecked has let pass.
 	uncheckedRows []uint16
@@ -283,7 +290,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	return t.use(ctx, tbl, tablelock.RowExclusive)
 }
 
-// locksRows is writes for a table whose rows the statement only locks.
+// locksRows is like writes, for a table whose rows the statement only locks.
 func (t *Txn) locksRows(ctx context.Context, tbl *schema.Table) (*table, error) {
 	return t.use(ctx, tbl, tablelock.RowShare)
 }
@@ -330,11 +337,13 @@ func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*ta
 			return nil, &UnverifiedError{tbl}
 		}
 		err := t.lockTable(ctx, tbl.Storage(), m, t.level, t.lockWait(true))
+		// DDL may have committed since the statement began, perhaps while it waited for the lock. Its plan
+		// may then be for an older definition of the table.
 		if err == nil && t.db.tables.Changed.Since(tbl.Storage(), t.Snapshot.changes) {
 			err = ErrTableGone
 		}
 		if err != nil {
-			t.outdated = t.outdated || errors.Is(err, ErrTableGone) // by its plan
+			t.outdated = t.outdated || errors.Is(err, ErrTableGone) // the statement must be planned again
 			return nil, err
 		}
 	}
@@ -370,7 +379,8 @@ func (w *table) inheritKeys(old *table) {
 	w.forgetKeys()
 }
 
-// forgetKeys has the key sets rebuilt from the writes, also after a rollback to any savepoint so far.
+// forgetKeys marks the key sets as stale, so that they are rebuilt from the writes. They are also
+// rebuilt after a rollback to any savepoint that exists now.
 func (w *table) forgetKeys() {
 	w.entries.stale, w.entries.own.unrecorded = true, w.t.level
 	if w.keys != nil {
@@ -397,10 +407,12 @@ func (t *Txn) isChanging(storage schema.TableID) bool {
 	return t.locks.Has(storage, tablelock.RedefineParent) || t.locks.Has(storage, tablelock.Remap)
 }
 
-// ChangeTable takes a storage in AccessExclusive, which has to come before a change of the
-// table: those that have written it have ended when it returns, and the transaction may then
-// write its rows under both descriptors. Errors are those of LockTable, and ErrConflict if
-// the transaction keeps a snapshot that does not show all rows.
+// ChangeTable locks a storage in AccessExclusive, and must precede a change of its table. When it
+// returns, the other transactions that have written the table have ended. This transaction may then
+// write rows under both the old and the new descriptor.
+//
+// It returns the errors of LockTable, and ErrConflict if the transaction keeps a snapshot that does not
+// show all committed rows.
 func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 	return t.ChangeTableIn(ctx, storage, tablelock.AccessExclusive)
 }
@@ -436,11 +448,12 @@ func (t *Txn) ChangeTableIn(ctx context.Context, storage schema.TableID, m table
 	})
 }
 
-// LockTable takes the lock of a storage until the transaction ends or goes back behind the
-// present savepoint. The first write takes it in RowExclusive by itself. With wait false it
-// returns replica.ErrLockTimeout instead of waiting. Other errors are a
-// *replica.DeadlockError, replica.ErrLockTimeout, and ErrTableGone if the table has another
-// storage by now, or none.
+// LockTable locks a storage until the transaction ends, or rolls back to a savepoint from before the
+// call. A write needs no such call, because it takes RowExclusive itself.
+//
+// It returns replica.ErrLockTimeout if the wait exceeds the timeout, or if it would have to wait and
+// wait is false. It returns a *replica.DeadlockError for a deadlock, and ErrTableGone if the table has
+// been dropped or has another storage by now.
 func (t *Txn) LockTable(ctx context.Context, storage schema.TableID, m tablelock.Mode, wait bool) error {
 	if err := t.usable(); err != nil {
 		return err
@@ -478,8 +491,8 @@ func (t *Txn) lockWait(wait bool) lockWait {
 	return lockWait{t.Timeout, replica.ErrLockTimeout}
 }
 
-// lockTable is LockTable at a level. Of a storage that has gone it keeps no lock: DropTable
-// waits for it.
+// lockTable is LockTable at a given savepoint level. If the storage has been dropped, it releases the
+// lock again, because DropTable waits for that lock.
 func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
 	if t.isBarred(storage) {
 		return errUndecided
@@ -504,8 +517,8 @@ func (t *Txn) holder() *tablelock.Holder {
 	return &t.locks
 }
 
-// Own takes a storage that the transaction makes and nobody else knows. It has it to its
-// end, whatever is rolled back.
+// Own locks a storage that the transaction creates, and that no other transaction knows. The lock lasts
+// until the transaction ends, even after a rollback to a savepoint.
 func (t *Txn) Own(ctx context.Context, storage schema.TableID) error {
 	return t.lockTable(ctx, storage, tablelock.AccessExclusive, 0, t.lockWait(true))
 }
@@ -518,7 +531,7 @@ type Mark struct {
 	changes int
 }
 
-// Savepoint returns the present point of the transaction.
+// Savepoint begins a new savepoint level, and returns the mark to which RollbackTo can return.
 func (t *Txn) Savepoint() Mark {
 	t.level++
 	t.RowLocks.level++
@@ -535,9 +548,9 @@ func (t *Txn) mark() Mark {
 	return m
 }
 
-// RollbackTo undoes what was written since m, and gives back the locks taken since. m
-// stays valid; marks taken after m are not. Scans that began after m must be closed. After an error the transaction can only be rolled
-// back.
+// RollbackTo undoes the writes since m, and releases the locks taken since m. m stays valid, but later
+// marks do not. The caller must first close the scans that began after m. After an error the
+// transaction can only be rolled back.
 func (t *Txn) RollbackTo(m Mark) error {
 	if t.done {
 		return ErrDone
@@ -566,13 +579,14 @@ func (t *Txn) RollbackTo(m Mark) error {
 		}
 		w.isWritten = w.isWritten && t.locks.Has(id, tablelock.RowExclusive)
 		if w.undone = t.locks.Has(id, tablelock.RowShare); !w.undone {
-			delete(t.tables, id) // all that it has was written since
+			delete(t.tables, id) // the transaction first used the table after m
 		}
 	}
 	return cmp.Or(t.broken, t.doomed)
 }
 
-// recount makes the tables look again which keys the transaction has written.
+// recount marks the key sets of all tables as stale, so that they are rebuilt from the remaining
+// writes.
 func (t *Txn) recount() {
 	for _, w := range t.tables {
 		w.stale = w.keys != nil
@@ -580,10 +594,10 @@ func (t *Txn) recount() {
 	}
 }
 
-// Rollback drops the writes. It does nothing when the transaction is over. An error says that the
-// groups could not be told at once; nothing of the transaction becomes visible all the same.
+// Rollback discards the writes. It does nothing if the transaction is over. An error means that the
+// groups could not be notified at once. Even then, none of the writes becomes visible.
 func (t *Txn) Rollback(ctx context.Context) error {
-	if t.done || t.Loans.isBorrowed() { // the end of its job gives a borrowed one back
+	if t.done || t.Loans.isBorrowed() { // a borrowed transaction returns to its owner when its job ends
 		return nil
 	}
 	return t.abandon(ctx)
@@ -596,7 +610,7 @@ func (t *Txn) abandon(ctx context.Context) error {
 	return t.db.release(ctx, t.id, groups)
 }
 
-// end gives up what the transaction holds on this node.
+// end releases what the transaction holds: its snapshot, its write buffers and its locks.
 func (t *Txn) end() {
 	if !t.done { // after endUnknown this is another goroutine, and the session may still read the field
 		t.done = true

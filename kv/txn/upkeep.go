@@ -106,9 +106,9 @@ func (db *DB) newHolder() *tablelock.Holder {
 	return &tablelock.Holder{Session: replica.SessionID(0).Or(id), Txn: id}
 }
 
-// Recover finishes what dead coordinators have left halfway: it removes the shards of storages for
-// which exists is false, and those that were being dropped or had expired. It returns ErrBusy for
-// the tables of an unfinished decision.
+// Recover finishes the removals that dead coordinators have left incomplete. It removes the shards of
+// storages for which exists returns false, and the shards that were being dropped or had expired. It
+// returns ErrBusy for the tables of an unfinished decision.
 func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) error {
 	view := db.opts.Cluster.View()
 	isUndecided, err := db.undecidedStorages(ctx)

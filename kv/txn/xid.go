@@ -126,7 +126,7 @@ func (x *XID) end(committed schema.Timestamp) {
 	if len(l.committed) < l.pruneAt {
 		return
 	}
-	// If an old snapshot holds the horizon back, the list drops its older half all the same.
+	// If an old snapshot holds the horizon back, the list still drops its older half.
 	horizon, excess := x.db.horizon(), len(l.committed)-maxCommittedXIDs/2
 	l.committed = slices.DeleteFunc(l.committed, func(c committedXID) bool {
 		excess--
