@@ -184,8 +184,8 @@ func (l *leader) validateSet(k *rowstore.Lookup, of *writes, ws []byte) error {
 	return it.Err()
 }
 
-// room checks that the shards take writes and have been promised the inserts; mu is
-// held.
+// room checks that the shards of a request take writes, and reserves the rows that it inserts beyond
+// its earlier reservations; mu is held.
 func (l *leader) room(a *admitted, w *writes, client schema.NodeID) error {
 	for _, u := range w.shards {
 		id := u.id

@@ -10,10 +10,9 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// applyQueue holds the committed entries that a group has still to apply. It needs
-// no bound of its own: raft hands out no more than MaxCommittedSizePerReady bytes
-// that are not answered yet. A full channel instead would stop the worker, and with
-// it all other groups, behind one long resolve.
+// applyQueue holds the committed entries that a group has yet to apply. It needs no bound, because Raft
+// hands out at most MaxCommittedSizePerReady bytes that are not acknowledged yet. A channel could fill
+// up during one long resolve. It would then block the worker, and so all the worker's other groups.
 type applyQueue struct {
 	mu     sync.Mutex
 	cond   sync.Cond
@@ -26,8 +25,8 @@ type applyQueue struct {
 
 func (q *applyQueue) init() { q.cond.L = &q.mu }
 
-// ask has the applier call f between two entries. The few who ask wait for it before they ask
-// again. It is not made when the queue is closed.
+// ask makes the applier call f between two entries. Each caller waits for its call before it asks
+// again, so the calls need no bound. f is not called if the queue is closed.
 func (q *applyQueue) ask(f func()) {
 	q.mu.Lock()
 	q.calls = append(q.calls, f)
@@ -40,7 +39,7 @@ func (q *applyQueue) push(m *pb.Message) {
 	q.cond.Signal()
 }
 
-// add is push for those who call takeBrief soon.
+// add is like push, but does not wake the applier. The caller must call takeBrief soon.
 func (q *applyQueue) add(m *pb.Message) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -52,7 +51,8 @@ func (q *applyQueue) add(m *pb.Message) {
 func (q *applyQueue) pop() (msgs []*pb.Message, calls []func(), ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Even a closed queue waits for whoever is applying its messages, so that nothing is applied after the applier has ended.
+	// Even a closed queue waits while another goroutine applies its messages, so that nothing is applied
+	// after the applier has ended.
 	for q.taken || len(q.msgs)+len(q.calls) == 0 && !q.closed {
 		q.cond.Wait()
 	}
@@ -63,8 +63,8 @@ func (q *applyQueue) pop() (msgs []*pb.Message, calls []func(), ok bool) {
 	return q.take(), calls, true
 }
 
-// takeBrief takes messages, until release, if nobody applies and all of them are brief. Else they
-// are the applier's.
+// takeBrief takes the queued messages if all are brief and no other goroutine is applying. The caller
+// then applies them and calls release. Otherwise takeBrief returns nil, and leaves them to the applier.
 func (q *applyQueue) takeBrief(maxBytes int) []*pb.Message {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -102,7 +102,8 @@ func (q *applyQueue) close() {
 	q.cond.Broadcast()
 }
 
-// briefBytes bounds the entries that are applied by whoever has them, which takes some microseconds.
+// briefBytes bounds the entries that a goroutine other than the applier may apply. They take a few
+// microseconds.
 const briefBytes = 8 << 10
 
 // brief reports whether a message has nothing but small commits.
@@ -142,8 +143,8 @@ func (g *Group) runApply() {
 	}
 }
 
-// applyBrief applies what has just been committed if that is soon done: who waits for it need not wait
-// until the applier wakes up.
+// applyBrief applies the entries that have just been committed, if they are brief. Their proposers then
+// need not wait for the applier to wake up.
 func (g *Group) applyBrief(maxBytes int) {
 	if msgs := g.applyq.takeBrief(maxBytes); msgs != nil {
 		g.applyAll(msgs, g.driver.in.leave) // raft has time to hear of it: it has handed out all that it has
@@ -184,8 +185,8 @@ func (g *Group) apply(e *pb.Entry) error {
 	if len(e.Data) > 0 {
 		return g.m.apply(index, term, e.Data, g.committer.applied)
 	}
-	// The empty entry of a new leader: what earlier terms left is applied now, and
-	// the leader can serve once it knows the locks of what is prepared.
+	// This is the empty entry of a new leader, so all entries of earlier terms are applied. The leader
+	// can serve once it has recovered the locks of the prepared transactions.
 	l := g.newLeader(term)
 	if l != nil {
 		if err := l.recover(); err != nil {
@@ -204,14 +205,15 @@ func (g *Group) apply(e *pb.Entry) error {
 	})
 }
 
-// applyMembers applies a change of members: raft learns of it in the worker.
+// applyMembers applies a change of members. It passes the change to Raft through the worker.
 func (g *Group) applyMembers(e *pb.Entry) error {
 	cc, err := decodeMemberChange(e)
 	if err != nil {
 		return fmt.Errorf("change of members: %w", err)
 	}
 	if g.m.alike && !g.shared.Load() {
-		// Whoever comes gets what is here now, which no crash may undo: the log does not have it.
+		// A new replica gets a snapshot of the present state. The log lacks the rewrites of a sole replica,
+		// so they are flushed, or a crash could undo them.
 		g.shared.Store(true)
 		if err := g.h.opts.Data.Flush(); err != nil {
 			return err
@@ -234,8 +236,8 @@ func (g *Group) applyMembers(e *pb.Entry) error {
 	}
 }
 
-// setSole notes whether this replica is the only one with a vote: then nobody else
-// can have become leader, and leadership needs no confirmation; and whether others follow it.
+// setSole records the group's voters, whether this replica is the only one, and whether other replicas
+// follow it. No other replica can depose a sole voter, so its leadership needs no confirmation.
 func (g *Group) setSole(c *pb.ConfState) {
 	var voters *[]uint64
 	if len(c.VotersOutgoing) == 0 {

@@ -12,13 +12,13 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// ReadBarrier returns when every version of this group with a commit timestamp at
-// or below ts is applied: a snapshot of the data store taken afterwards shows all
-// of them. ts must come from the oracle.
+// ReadBarrier waits until this group has applied every version with a commit timestamp at or below ts.
+// A snapshot of the data store that is taken afterwards shows all of them. ts must come from the
+// oracle.
 //
-// What is neither deciding nor prepared here when it looks commits above ts (the
-// proof is in kv/txn/doc_barrier.go). It never waits for a transaction that nobody has
-// decided.
+// The barrier considers only the transactions that are deciding or prepared here when it looks. All
+// later ones commit above ts, as kv/txn/doc_barrier.go proves. It never waits for a prepared
+// transaction whose decision has not begun.
 func (g *Group) ReadBarrier(ctx context.Context, ts schema.Timestamp) error {
 	return g.barrier(ctx, ts, &barrierScope{})
 }
@@ -45,8 +45,8 @@ func (g *Group) Settled(ctx context.Context, ts schema.Timestamp) bool {
 		(g.sole.Load() || l.alive() && (l.isVouchedFor(ctx, ts) || l.witnessed(ctx)))
 }
 
-// KeyBarrier is ReadBarrier for the versions of one key, which key names as a write of it
-// would. It does not wait for transactions that write others.
+// KeyBarrier is ReadBarrier for the versions of one key, which is given in the form of a write. It does
+// not wait for transactions that write only other keys.
 func (g *Group) KeyBarrier(ctx context.Context, ts schema.Timestamp, key *mvcc.Write) error {
 	return g.barrier(ctx, ts, &barrierScope{key: key})
 }
@@ -78,6 +78,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	if g.IsCollected(storage, ts) {
 		return ErrTooOld
 	}
+	// A deposed leader would miss the commits of its successor.
 	if !l.isVouchedFor(ctx, ts) {
 		if err := l.confirm(ctx); err != nil {
 			return err
@@ -97,6 +98,9 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 		g.m.mu.Unlock()
 		return g.h.closedOr(ErrNotLeader)
 	}
+	// The set is collected once, so that a stream of new commits cannot starve the reader. A commit that
+	// is still queued, or that arrives later, asks the oracle after ts was issued, and so commits above
+	// ts.
 	var wait []*deciding
 	for d := range l.deciding {
 		if !d.queued && matters(d.txn, d.locks) {
@@ -107,11 +111,13 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	if err := l.awaitDecided(ctx, wait, ts); err != nil {
 		return err
 	}
-	// The PREPs of what was just decided are here too.
+	// The prepare records are read only after that wait. A two-phase commit that has just been decided
+	// keeps its record until it is resolved, so it is found here.
 	g.m.mu.Lock()
 	var preps []*prep
 	for txn, p := range g.m.preps {
-		// The oracle had given out the timestamp of the attempt before it gave out that of the commit.
+		// A commit timestamp is above the attempt timestamp, so an attempt at or after ts cannot commit at
+		// or below ts.
 		if p.attemptTS < ts && matters(txn, l.prepared[txn]) {
 			preps = append(preps, p)
 		}
@@ -120,7 +126,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	if len(preps) == 0 {
 		return nil
 	}
-	// All at once: each may wait for an entry of the log, and those share its syncs.
+	// The pushes run concurrently. Each may wait for a log entry, and those entries can share a sync.
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(pushes)
 	validating := scope.validating // a copy, so that scope stays on the stack
@@ -135,8 +141,8 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	return all.Wait()
 }
 
-// sharedPush lets the readers of a group share their questions about one PREP. In a crowd, each of n readers would
-// otherwise call the anchors of n writers. The group's mutex guards it.
+// sharedPush lets the readers of a group share their pushes of one prepared transaction. Otherwise each
+// of n readers would call the anchors of n writers. The group's mutex guards it.
 type sharedPush struct {
 	// wanted is the highest timestamp of a reader so far, and done the highest for which a push has succeeded.
 	wanted, done schema.Timestamp
@@ -152,11 +158,14 @@ func (l *leader) pushShared(ctx context.Context, p *prep, ts schema.Timestamp) (
 	defer mu.Unlock()
 	s := l.sharedPushes[p.txn]
 	if s == nil {
-		if s = new(sharedPush); l.prepared[p.txn] != nil { // or nothing would remove it
+		if s = new(sharedPush); l.prepared[p.txn] != nil { // otherwise nothing would remove the entry
 			l.sharedPushes[p.txn] = s
 		}
 	}
 	s.wanted = max(s.wanted, ts)
+	// A running push may have asked the anchor before ts was issued. Its answer does not cover this
+	// reader then, because the transaction may have committed below ts since. So the loop checks s.done
+	// again.
 	for err == nil && s.done < ts {
 		if ended := s.ended; ended != nil {
 			mu.Unlock()
@@ -177,11 +186,12 @@ func (l *leader) pushShared(ctx context.Context, p *prep, ts schema.Timestamp) (
 	return err
 }
 
-// pushes bounds how many transactions a barrier asks for at once.
+// pushes bounds the number of prepared transactions that a barrier pushes concurrently.
 const pushes = 64
 
-// awaitDecided waits until none of the deciding can still commit at or below ts. One
-// without a timestamp may have been given one below ts that it has not noted yet.
+// awaitDecided waits until none of the transactions in wait can still commit at or below ts. It may
+// also wait for one whose timestamp is not recorded yet, because the oracle may already have issued a
+// timestamp below ts to it.
 func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.Timestamp) error {
 	for len(wait) > 0 {
 		l.g.m.mu.Lock()
@@ -194,7 +204,7 @@ func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.T
 		}
 		changed, alive := l.nextChange(), l.alive()
 		l.g.m.mu.Unlock()
-		if !alive { // what was deciding has ended with the term, and the next leader may commit it
+		if !alive { // the wait has ended with the term, but the next leader may still commit those entries
 			return l.g.h.closedOr(ErrNotLeader)
 		}
 		if wait = left; len(wait) == 0 {
@@ -207,8 +217,8 @@ func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.T
 	return nil
 }
 
-// confirm returns when it is sure that no other leader had begun before the call. A
-// replica that alone has a vote is sure at once; others ask their followers.
+// confirm returns nil once it is certain that no later leader had taken over before the call. A sole
+// voter knows that at once. Any other leader needs an answer from its followers.
 func (l *leader) confirm(ctx context.Context) error {
 	g := l.g
 	// The cheap ways come first. Raft's ReadIndex below always works, but wakes all followers.
@@ -231,9 +241,10 @@ func (l *leader) confirm(ctx context.Context) error {
 	}
 }
 
-// refuse returns the refusal of a request, nil for none, if this replica still led when it
-// refused: else an earlier attempt of the same transaction, whose answer was lost, may have
-// succeeded at the new leader.
+// refuse returns err, the refusal of a request, after confirming that this replica still leads. If it
+// cannot confirm that, it returns that failure instead. A deposed leader must not refuse, because an
+// earlier attempt of the transaction, whose answer was lost, may have succeeded at the new leader.
+// refuse returns nil at once if err is nil.
 func (l *leader) refuse(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -244,7 +255,7 @@ func (l *leader) refuse(ctx context.Context, err error) error {
 	return err
 }
 
-// confirmed hears raft's answer to confirm.
+// confirmed passes Raft's answer to a ReadIndex request to the call of confirm that waits for it.
 func (d *driver) confirmed(r raft.ReadState) {
 	if len(r.RequestCtx) == 8 {
 		if ch, ok := d.reads.LoadAndDelete(binary.LittleEndian.Uint64(r.RequestCtx)); ok {

@@ -14,9 +14,9 @@ import (
 // checkBytes is how much of a log Check reads at a time.
 const checkBytes = 4 << 20
 
-// Check reads the groups of two stores that nobody else uses: the logs from end to end and
-// the states behind which they must begin. It calls report with what does not fit, and
-// returns the groups that have a log here and the number of entries.
+// Check verifies the groups in a log store and a data store, which must not be in use. It reads each
+// log from end to end, and checks that the log fits the group's applied state. It calls report for each
+// inconsistency. It returns the groups that have a log here, and the number of their entries.
 func Check(log *raftlog.Store, data *store.Store, report func(error)) (groups []schema.GroupID, entries uint64, err error) {
 	ids := log.Groups()
 	for _, id := range ids {

@@ -10,9 +10,9 @@ import (
 	"github.com/dejaq/fasti/kv/storage/store"
 )
 
-// runClock is the goroutine that ticks the groups and looks after flushes of the
-// data store, whose log the raft logs are: they can be truncated behind what was
-// flushed, and must not grow beyond what a restart can apply in a few seconds.
+// runClock is the goroutine that ticks the groups and schedules flushes of the data store. The Raft
+// logs are that store's write-ahead log, so they can be truncated only up to what is flushed. They must
+// not grow beyond what a restart can apply in a few seconds.
 func (h *Host) runClock() {
 	t := time.NewTicker(h.opts.Tick)
 	defer t.Stop()

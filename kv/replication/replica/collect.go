@@ -90,10 +90,10 @@ func (h *Host) collectorJob(wake chan struct{}, phase func(*Group, context.Conte
 	return background.Job{Name: GarbageJob, Class: admission.Owed, Wake: wake, Debt: h.rows.GarbageDebt, Run: background.Step(run)}
 }
 
-// Collect removes from this replica the versions that no read needs at or above the horizons,
-// and returns how many. They must come from the oracle. Transactions that read
-// below All must be over: what they still send is refused as a conflict.
-// Shards with damaged blocks are left for later. The leader does it, and has the other replicas follow.
+// Collect removes from this replica the versions that no read at or above the horizons needs, and
+// returns their number. The horizons must come from the oracle. Transactions that read below h.All must
+// be over, and their late requests are refused as conflicts. Shards with damaged blocks are left for
+// later. The leader also passes the horizons on to the other replicas.
 func (g *Group) Collect(ctx context.Context, h Horizons) (removed int, err error) {
 	trimmed, err := g.trimAsLeader(ctx, h)
 	if err == nil {
@@ -112,8 +112,8 @@ func (h *Host) Horizon() schema.Timestamp {
 	return at
 }
 
-// collectable lets this replica collect at the horizons in body. Whoever leads the group
-// in this term has applied all that commits at or below them before.
+// collectable lets this replica collect at the horizons in body. The leader had applied all commits at
+// or below them before it proposed this entry.
 func (m *machine) collectable(body []byte) (func(), error) {
 	h, err := decodeHorizons(body)
 	return func() {

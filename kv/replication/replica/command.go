@@ -104,8 +104,8 @@ func (r *reader) commitItem() (c commitItem) {
 	return c
 }
 
-// prep is a prepared transaction: what cmdPrepare carries and the PREP stores,
-// but for the writes.
+// prep is a prepared transaction. It has the fields of a cmdPrepare and of the prepare record (PREP),
+// except for the writes.
 type prep struct {
 	txn          TxnID
 	readTS       schema.Timestamp
@@ -168,8 +168,8 @@ func (r *reader) groups() []schema.GroupID {
 	return gs
 }
 
-// outcome of a transaction: cmdDecide and cmdResolve are the transaction, a byte
-// and the timestamp.
+// appendOutcome encodes the body of a cmdDecide or cmdResolve. That is the transaction, a byte that is
+// 1 for a commit, and the timestamp.
 func appendOutcome(dst []byte, txn TxnID, o Outcome) []byte {
 	dst = append(dst, txn[:]...)
 	if o.Committed {
@@ -210,9 +210,9 @@ func decodeOpenShards(b []byte) (shards []ShardOpen, rev int64, err error) {
 	return shards, rev, r.done()
 }
 
-// dropRecords is a cmdDropRecords: records of one-phase commits below one, of
-// aborts below two, and of the commits listed, which all participants have
-// resolved, are dropped; requests with attempts below the floors are refused.
+// dropRecords is the body of a cmdDropRecords. It drops the records of one-phase commits below one, and
+// those of aborts below two. It also drops the records of the listed commits, which all participants
+// have resolved. one and two become the floors, below which attempts are refused.
 type dropRecords struct {
 	one, two schema.Timestamp
 	resolved []TxnID

@@ -16,11 +16,11 @@ import (
 const (
 	// commitsPerEntry and MaxInline bound the transactions of one entry.
 	commitsPerEntry = 256
-	// commitEntries bounds the commit entries of a group that are not applied yet:
-	// behind a slow disk the more transactions share an entry.
+	// commitEntries bounds the commit entries of a group that are not applied yet. The slower the disk
+	// is, the more transactions therefore share an entry.
 	commitEntries = 4
-	// gatherSet is the longest write set that waits for others to share an entry with: some hundred rows. Their
-	// versions go into the store in the order of all their keys, which spares most of the search for each.
+	// gatherSet is the size of the largest write set that waits to share an entry, a few hundred rows.
+	// The versions of an entry are stored in key order, which saves most of the search for each key.
 	gatherSet = 32 << 10
 )
 
@@ -33,10 +33,10 @@ type Committer struct {
 	budget, bulkBudget *semaphore.Weighted
 
 	wakeup     chan struct{} // of capacity 1
-	committing chan struct{} // holds a token while somebody turns commits into entries
+	committing chan struct{} // holds a token while a goroutine turns commits into an entry
 
 	// The group's mutex guards the remaining fields.
-	waiting  []*commitRequest // each of a caller that waits
+	waiting  []*commitRequest // the commits that have no entry yet
 	inflight int              // commit entries not applied yet
 	delay    commitDelay
 }
@@ -68,14 +68,14 @@ type commitRequest struct {
 	held atomic.Int64
 }
 
-// Commit commits a transaction whose writes are all in this group and returns its
-// commit timestamp. Repeating it returns the same timestamp. After an error other
-// than one that wraps ErrUnknown or ErrExpired the transaction is not committed, and
-// staged chunks wait for Resolve(abort).
+// Commit commits a transaction whose writes are all in this group, and returns its commit timestamp. A
+// repeated request returns the same timestamp. After an error that wraps ErrUnknown or ErrExpired, the
+// transaction may have committed. After any other error it has not, and its staged chunks stay until
+// Resolve aborts it.
 //
-// It takes the steps of docs/commit-protocol.md: lock, validate, become visible as
-// deciding, and only then a timestamp and an entry of the log. The last two are the
-// committer's, for all transactions that wait.
+// Commit follows the steps of docs/commit-protocol.md. It locks the keys, validates the writes, and
+// marks the transaction as deciding. Only then does the committer take a timestamp and propose a log
+// entry, for all waiting transactions together.
 func (cm *Committer) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, error) {
 	g := cm.g
 	if len(r.WriteSet) > MaxInline || len(r.References) > MaxReferences {
@@ -140,7 +140,8 @@ func (cm *Committer) Commit(ctx context.Context, r CommitRequest) (schema.Timest
 	}
 }
 
-// fate asks the replicated state for a record of a transaction.
+// fate looks up a transaction's outcome in the replicated state. two selects the floor of two-phase
+// records. The last result is true if the outcome or the error is the answer to the request.
 func (cm *Committer) fate(txn TxnID, attempt schema.Timestamp, two bool) (Outcome, error, bool) {
 	g := cm.g
 	g.m.mu.Lock()
@@ -159,8 +160,9 @@ func (cm *Committer) leave(leave func()) {
 	leave()
 }
 
-// commitsDue reports whether commits wait that may have an entry now; mu is held. Many small ones wait for the
-// entry before them. They would wait for its sync anyway, and one entry for all costs less than one for each.
+// commitsDue reports whether an entry should be proposed now for the waiting commits; mu is held. When
+// there are many small commits, they wait for the entry in flight. They would wait for its sync anyway,
+// and one entry for all costs less than one for each.
 func (cm *Committer) commitsDue() bool {
 	n := len(cm.waiting)
 	if n == 0 || cm.inflight == commitEntries {
@@ -176,7 +178,8 @@ func (cm *Committer) commitsDue() bool {
 	return cm.inflight == 0 || !gather || n >= commitsPerEntry || n*len(last.w.WriteSet) >= MaxInline
 }
 
-// landed frees a place in flight; mu is held.
+// landed notes that a commit entry is no longer in flight, and wakes the committer if the next is due;
+// mu is held.
 func (cm *Committer) landed() {
 	g := cm.g
 	switch cm.inflight--; {
@@ -201,13 +204,14 @@ func (cm *Committer) wake() {
 	}
 }
 
-// driveCommits does the committer's work if that is idle and the log has room for an entry. Otherwise
-// it wakes the committer.
+// driveCommits proposes the next commit entry on the caller's goroutine, if the committer is idle and
+// the budget has space for an entry. Otherwise it wakes the committer.
 //
 // On a sole voter, the caller of a small commit that is alone also syncs the log and applies the entry, so that no
 // other goroutine has to wake up. It cannot be cancelled during that one sync.
 func (cm *Committer) driveCommits(ctx context.Context, alone bool) {
-	// This only looks for room. The caller should not wait for it on behalf of the others.
+	// This only tests whether the budget has space. The caller should not wait on behalf of other
+	// commits.
 	if !cm.budget.TryAcquire(cost(MaxInline)) {
 		cm.wake()
 		return
@@ -250,8 +254,8 @@ func (cm *Committer) run() {
 }
 
 // nextCommitEntry returns a proposal with the commits that are due, or nil. The caller holds
-// cm.committing until it has driven the proposal, so that entries have their timestamps in order.
-// When ctx ends first, the commits wait again.
+// cm.committing until it has driven the proposal, so that the entries are in the order of their
+// timestamps. If ctx ends before the oracle answers, the commits return to the queue.
 func (cm *Committer) nextCommitEntry(ctx context.Context) *proposal {
 	batch := cm.takeCommits()
 	if len(batch) == 0 {
@@ -267,8 +271,8 @@ func (cm *Committer) nextCommitEntry(ctx context.Context) *proposal {
 	return p
 }
 
-// takeCommits returns the commits that are due and fit into one entry, which has a place in flight then. One with
-// staged chunks, which takes long to apply, gets an entry of its own.
+// takeCommits removes from the queue the commits that are due and fit into one entry, and counts that
+// entry as in flight. A commit with staged chunks takes long to apply, so it gets an entry of its own.
 func (cm *Committer) takeCommits() (batch []*commitRequest) {
 	cm.g.m.mu.Lock()
 	defer cm.g.m.mu.Unlock()
@@ -312,7 +316,7 @@ func (cm *Committer) commitBatch(ctx context.Context, batch []*commitRequest) *p
 	g := cm.g
 	l, count := batch[0].l, len(batch)
 	for _, c := range batch {
-		// Beside its own timestamp, a commit reserves those that number its change records.
+		// In addition to its own timestamp, a commit reserves those that number its change records.
 		count += c.a.positions
 	}
 	first, rev, err := g.h.now(ctx, count)
@@ -320,7 +324,7 @@ func (cm *Committer) commitBatch(ctx context.Context, batch []*commitRequest) *p
 	case err == nil:
 		// The batch has its timestamps, so one caller must no longer cancel it for all.
 		ctx = g.h.ctx
-	case ctx.Err() != nil && g.h.ctx.Err() == nil: // the caller gives up, the others do not
+	case ctx.Err() != nil && g.h.ctx.Err() == nil: // only this caller has given up, so the batch is queued again
 		g.m.mu.Lock()
 		cm.waiting = append(batch, cm.waiting...)
 		g.m.mu.Unlock()
@@ -369,7 +373,7 @@ func (cm *Committer) commitBatch(ctx context.Context, batch []*commitRequest) *p
 	return p
 }
 
-// refuseWaiting ends the commits that are not in the log yet; mu is held.
+// refuseWaiting fails the commits that are still in the queue; mu is held.
 func (cm *Committer) refuseWaiting(refusal error) {
 	waiting := cm.waiting
 	cm.waiting = nil
@@ -410,7 +414,8 @@ func (l *leader) endCommits(batch []*commitRequest, result func(int) commitResul
 	l.finishCommits(batch, result)
 }
 
-// finishCommits releases what commits hold and answers them; mu is held.
+// finishCommits releases the locks and reservations of commits, and answers their callers; mu is held.
+// A commit stops being deciding in the same critical section in which it loses its locks.
 func (l *leader) finishCommits(batch []*commitRequest, result func(int) commitResult) {
 	for i, c := range batch {
 		res := result(i)

@@ -43,12 +43,12 @@ type commitDelay struct {
 	misses, paused int
 }
 
-// holds reports whether so many commits should wait for more.
+// holds reports whether the waiting commits should wait for more to arrive.
 func (d *commitDelay) holds(waiting int) bool {
 	return waiting < d.wanted && time.Now().Before(d.until)
 }
 
-// noteEntry ends the delay, because an entry with so many commits begins.
+// noteEntry ends the delay, because an entry with size commits is being proposed.
 func (d *commitDelay) noteEntry(size int) {
 	if d.wanted > 0 {
 		if d.timer.Stop(); size < d.wanted {
@@ -118,7 +118,7 @@ func (d *commitDelay) held(arrived time.Time) time.Duration {
 	if d.wanted == 0 {
 		return 0
 	}
-	// Whatever keeps a commit beyond until is something else.
+	// A wait beyond d.until has another cause than the delay.
 	untilEnd := min(d.until.Sub(arrived), d.until.Sub(d.since))
 	return max(0, untilEnd-max(0, time.Until(d.until)))
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/dejaq/fasti/kv/storage/rowlock"
 )
 
-// DeadlockError says in which circle of waits a request was the one to give up.
+// DeadlockError reports the cycle of waits that a request has broken by giving up.
 type DeadlockError struct {
-	// Circle begins and ends with who gave up.
+	// Circle lists the sessions of the cycle. It begins and ends with the one that gave up.
 	Circle []SessionID
 }
 
@@ -24,7 +24,7 @@ func (e *DeadlockError) Error() string {
 	return b.String()
 }
 
-// wait is a waiter as the search for circles sees it.
+// wait is a waiter as the search for deadlocks sees it.
 type wait struct {
 	l *leader
 	w *rowlock.Waiter
@@ -33,17 +33,16 @@ type wait struct {
 	ahead    []*rowlock.Waiter
 }
 
-// overtakings bounds how many circles one search ends by changing the order of lines.
+// overtakings bounds how many cycles one search breaks by reordering wait queues.
 const overtakings = 16
 
-// deadlock ends a circle of waits that w is part of, in the groups of this node. If each
-// waits for a lock that the next one's transaction holds, w leaves its line with a
-// *DeadlockError, so that one of the circle gives up and no more. Where somebody merely
-// stands in line behind another, they change places instead.
+// deadlock breaks a cycle of waits that includes w, among the groups of this node. If each member waits
+// for a lock that the next one holds, w leaves its queue with a *DeadlockError, and the other members
+// go on. If a member is only queued behind the next one, it overtakes that waiter instead.
 //
-// The groups are looked at one after the other. A circle that is found is therefore
-// looked at again: if each of its waits still is what it was, all of them were there
-// between the two looks.
+// The groups are examined one after the other, so the waits that are found may never have existed
+// together. A cycle is therefore checked a second time. If each of its waits is unchanged, all of them
+// existed between the two checks.
 func (h *Host) deadlock(ctx context.Context, l *leader, w *rowlock.Waiter) error {
 	if !h.waiters.mayBeAwaited(l, w) || circleOf(h.waits(), w, true) == nil {
 		return nil
@@ -104,7 +103,7 @@ func (x *wait) giveUp(circle []*wait) error {
 	return e
 }
 
-// waits returns all who wait in the groups of this node.
+// waits returns all waiters in the groups of this node.
 func (h *Host) waits() map[*rowlock.Waiter]*wait {
 	all := map[*rowlock.Waiter]*wait{}
 	for _, g := range h.list() {
@@ -157,14 +156,14 @@ func (x *wait) waitsFor(y *wait) bool {
 	return slices.Contains(x.ahead, y.w) || slices.ContainsFunc(x.blockers, y.w.Owner.Delays)
 }
 
-// circleOf returns a circle of waits through w, which is its first. lines says that who
-// stands in line before somebody counts too.
+// circleOf returns a cycle of waits that begins with w, or nil. If lines is true, a waiter also counts
+// as waiting for those ahead of it in its queue.
 func circleOf(all map[*rowlock.Waiter]*wait, w *rowlock.Waiter, lines bool) []*wait {
 	start := all[w]
 	if start == nil {
 		return nil
 	}
-	// Who waits, by what others may wait for.
+	// The waiters are indexed by session and by transaction, because a lock's holder is known by either.
 	bySession, byTxn := map[SessionID][]*wait{}, map[TxnID][]*wait{}
 	for _, x := range all {
 		if x.w.IsBrief {

@@ -34,13 +34,13 @@ type driver struct {
 	// savedTicks belongs to the Host's clock; see tick.
 	savedTicks int
 
-	// The remaining fields belong to whoever takes the worker's turn.
+	// The remaining fields belong to the goroutine that takes the worker's turn.
 	stopped    bool // raft must not run any more
 	raft       *raft.RawNode
 	leading    bool
 	leaderTerm uint64 // term of Group.leader, 0 for none
-	// incoming is the snapshot that raft has taken or is to take, held what it wants
-	// written since it took it: that waits until the applier has installed the snapshot.
+	// incoming is the snapshot that Raft has accepted or is about to be offered. held has the writes that
+	// Raft has requested since it accepted it. They wait until the applier has installed the snapshot.
 	incoming *incoming
 	held     []*pb.Message
 	// hard is newer than what the log has by the commit index alone, nil if it is not. Raft can do without that, so
@@ -76,7 +76,8 @@ func (d *driver) post(add func(*letters)) {
 	}
 }
 
-// drive is post for those who hold no mutex: if the worker rests, the caller does its work.
+// drive is like post, but the caller does the worker's work if the worker is idle. The caller must hold
+// no mutex.
 func (d *driver) drive(add func(*letters)) {
 	if d.takeTurn(add, true) {
 		d.g.applyBrief(briefBytes)
@@ -87,7 +88,8 @@ func (d *driver) drive(add func(*letters)) {
 // and applies is set, the caller must call applyBrief.
 func (d *driver) takeTurn(add func(*letters), applies bool) bool {
 	if !d.in.put(add) {
-		// The replica has stopped, or somebody else has queued the group and will find the addition.
+		// The replica has stopped, or another goroutine has queued the group, and that turn will find the
+		// addition.
 		return false
 	}
 	w := d.w
@@ -210,7 +212,7 @@ func (d *driver) stepProposals(props []*proposal) {
 
 // takeReady does what one Ready asks for.
 func (d *driver) takeReady(t *turn, rd raft.Ready) {
-	// The state comes first, so that a deposed leader has lost its term before a read hears an answer.
+	// The state comes first, so that a deposed leader has lost its term before a read gets its answer.
 	if rd.SoftState != nil || rd.HardState != nil {
 		d.takeState(rd)
 	}
@@ -231,7 +233,8 @@ func (d *driver) takeReady(t *turn, rd raft.Ready) {
 				d.write(t, m)
 			}
 		case raft.LocalApplyThread:
-			// Whoever drives this turn applies the entries afterwards, so the applier need not wake up.
+			// The goroutine that drives this turn applies the entries afterwards, so the applier need not
+			// wake up.
 			if d.w.driven {
 				d.g.applyq.add(m)
 			} else {
@@ -266,7 +269,8 @@ func (d *driver) write(t *turn, m *pb.Message) {
 	}
 }
 
-// takeState follows raft's state: term, leader, and whether that is this replica.
+// takeState copies Raft's term, commit index and leader to the group. It begins or ends this replica's
+// leadership accordingly.
 func (d *driver) takeState(rd raft.Ready) {
 	g := d.g
 	if rd.HardState != nil {
@@ -316,8 +320,8 @@ func (d *driver) raftConfig() *raft.Config {
 	}
 }
 
-// heard reports whether a replica has sent something lately. The worker calls it; raft's own
-// mark is taken back at each look at the quorum.
+// heard reports whether a replica has sent a message lately. Only the worker calls it. Raft's own flag
+// would not do, because Raft clears it at each check of the quorum.
 func (d *driver) heard(id uint64) bool {
 	at, ok := d.lastHeard[id]
 	return ok && d.ticks-at < 2*electionTicks

@@ -10,15 +10,15 @@ import (
 // What a caller of a Group can meet. All but ErrUnknown and ErrExpired mean that
 // the request has done nothing.
 var (
-	// ErrNotLeader is returned by every operation of a Group whose replica here
-	// does not lead; ask Info for who does.
+	// ErrNotLeader is returned by the operations of a Group whose local replica is not the leader. Info
+	// names the leader.
 	ErrNotLeader = errors.New("replica: not the leader")
-	// ErrUnknown is returned when leadership or the process ended while the
-	// request was in the log: it may or may not take effect. Repeating it with the
-	// same transaction tells which.
+	// ErrUnknown is returned when the leadership or the process has ended while the request was in the
+	// log. The request may or may not take effect. Repeating it with the same transaction returns the
+	// outcome.
 	ErrUnknown = errors.New("replica: outcome unknown")
-	// ErrExpired is returned by Commit, Prepare and Decide for a transaction whose
-	// record may have been dropped: whether it committed can no longer be told.
+	// ErrExpired is returned by Commit, Prepare and Decide for a transaction whose record may have been
+	// dropped. The group can no longer tell whether it has committed.
 	ErrExpired = errors.New("replica: transaction too old, outcome unknown")
 	// ErrDataBehindLog says that a stopped node's data store lacks entries which its log no longer has.
 	ErrDataBehindLog = errors.New("the data is lost or of another node; if the end of its manifest is damaged, restore a backup")

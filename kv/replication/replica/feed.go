@@ -17,7 +17,8 @@ import (
 
 // This file stores the records of change feeds, which package feed describes. They are plain keys outside all shards.
 
-// FeedFrame is how many timestamps a commit with records reserves beside its own and those of its changes.
+// FeedFrame is how many timestamps a commit with records reserves in addition to its own and those of
+// its changes.
 const FeedFrame = 2
 
 // feedKeyLen is the length of a piece's store key.
@@ -148,7 +149,8 @@ func (fd Feed) Bytes(after schema.Timestamp) (size int64, err error) {
 	return size, it.Close()
 }
 
-// Read returns about so many bytes of pieces, from a position up to a timestamp from the oracle.
+// Read returns about size bytes of pieces, from a position up to the timestamp upTo, which must come
+// from the oracle.
 func (fd Feed) Read(ctx context.Context, from FeedPosition, upTo schema.Timestamp, size int) (page FeedPage, err error) {
 	g := fd.g
 	// The mark precedes the barrier, so that the read fails if the replica's data is replaced after it.

@@ -54,8 +54,8 @@ type Group struct {
 	// durable is the applied index that a crash cannot undo.
 	durable atomic.Uint64
 	size    atomic.Int64 // of the group in the data store, in bytes; 0 for the only replica
-	// shared says that Local must use the log: there are other replicas, and all are alike. The applier
-	// writes it.
+	// shared means that Local must write its rewrites to the log, because there are other replicas and
+	// all store their rows in the same format. Only the applier writes it.
 	shared atomic.Bool
 
 	// smallCommitAt is when the last small commit began here, in ns since the Unix epoch.
@@ -66,7 +66,8 @@ type Group struct {
 	completion completion
 }
 
-// openGroup recovers a group: its state from the data store, its log behind it.
+// openGroup recovers a group. It loads the state from the data store, and opens the log that continues
+// it.
 func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, voters []uint64) (*Group, error) {
 	g := &Group{h: h, id: id, done: make(chan struct{})}
 	g.driver.init(g)
@@ -155,11 +156,10 @@ func (g *Group) HasShards(shards []ShardOpen) bool {
 	return !slices.ContainsFunc(shards, func(s ShardOpen) bool { return !g.m.shards.has(s.ID) })
 }
 
-// Reserve claims room for up to n more rows of a shard in the name of a transaction
-// and returns how many it got: fewer than n when the cap is near, 0 when the shard
-// is full. What the transaction's inserts do not use is released when it commits or
-// by Resolve. A promise ends with the leader's term; Commit and Prepare then ask for
-// the room again.
+// Reserve reserves up to n more rows of a shard for a transaction, and returns how many it has
+// reserved. That is fewer than n near the shard's row limit, and 0 if the shard is full. The commit or
+// Resolve releases the rows that the transaction has not used. A reservation ends with the leader's
+// term, and Commit and Prepare then reserve the rows again.
 func (g *Group) Reserve(txn TxnID, shard schema.ShardID, n int64) (int64, error) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
@@ -180,12 +180,12 @@ func (g *Group) Reserve(txn TxnID, shard schema.ShardID, n int64) (int64, error)
 	return n, nil
 }
 
-// Stage stores chunk number chunk of the transaction's writes: a mvcc.WriteSet of
-// at most MaxChunk bytes. Chunks are numbered from 0 without a gap, below 65536;
-// staging one again replaces it. Calls for several chunks may run at once. Who
-// stages must end with Commit, Prepare or Resolve. When a key is written more than
-// once, the write of the higher chunk counts, and that of a request's WriteSet over
-// all chunks.
+// Stage stores one chunk of a transaction's writes, which is a mvcc.WriteSet of at most MaxChunk bytes.
+// Chunks are numbered from 0 without a gap, below 65536. Staging a chunk again replaces it. Calls for
+// several chunks may run concurrently. The caller must finish with Commit, Prepare or Resolve.
+//
+// If a key is written more than once, the write in the higher chunk wins. A write in the request's
+// WriteSet wins over all chunks.
 func (g *Group) Stage(ctx context.Context, txn TxnID, chunk uint32, ws []byte) error {
 	if len(ws) > MaxChunk || chunk >= maxChunks {
 		return ErrTooLarge

@@ -30,7 +30,8 @@ type Options struct {
 	Admission *admission.Controller
 	// Background runs the jobs of the Host and of the layers above it. Default: a registry of its own.
 	Background *background.Registry
-	// Node is this node, Epoch its boot: above that of every earlier boot.
+	// Node identifies this node. Epoch identifies its present boot, and is above that of every earlier
+	// boot.
 	Node  schema.NodeID
 	Epoch uint64
 	// Groups lists groups that must have a replica here. Open also runs the other replicas that
@@ -54,23 +55,22 @@ type Options struct {
 	Transport Transport
 	// Participant finds a group wherever it is led. Default: the one of this Host.
 	Participant func(schema.GroupID) Participant
-	// Gone reports whether the boot of a coordinator is over, so that what it left
-	// undecided may be aborted. Default: an earlier boot of this node.
+	// Gone reports whether the given boot of a coordinator has ended, so that its undecided transactions
+	// may be aborted. Default: true for earlier boots of this node.
 	Gone func(node schema.NodeID, epoch uint64) bool
-	// Committed reports whether a transaction of such a boot, which is prepared and not
-	// decided, is committed: the metadata says so. An error leaves it to a later sweep.
-	// Default: none is.
+	// Committed reports whether the metadata records the commit of a prepared, undecided transaction of
+	// such a boot. After an error a later sweep asks again. Default: false.
 	Committed func(context.Context, TxnID) (bool, error)
-	// Ended returns those of the transactions that their living coordinators have finished. The
-	// sweeper asks about what has stayed for a whole interval, which makes up for lost requests to
-	// unlock or abort. Committed must be able to judge them afterwards. Default: none.
+	// Ended returns those of the transactions that their live coordinators have finished. The sweeper
+	// asks about transactions that have stayed for a whole interval, which makes up for lost requests to
+	// unlock or abort. Committed must be able to answer for the returned ones. Default: none.
 	Ended func(context.Context, []TxnID) []TxnID
 	// Deadlock looks for a cycle of waits across nodes, after the search on this node has found
 	// none. It returns a *DeadlockError if the waiter must give up, and yield if the cycle would be
 	// broken by a waiter moving to the front of its queue. Default: there is none.
 	Deadlock func(ctx context.Context, waiter SessionID) (yield bool, err error)
-	// Room returns an error when the disk takes no more of a snapshot, which lies beside the state that it
-	// replaces. Default: it does.
+	// Room returns an error if the disk has no space for more of an incoming snapshot. A snapshot needs
+	// space in addition to the state that it replaces. Default: there is always space.
 	Room func() error
 	// DirectoryBytes bounds the memory of the directory. Default: up to half of Data's cache.
 	DirectoryBytes int64
@@ -78,8 +78,8 @@ type Options struct {
 	FastFailover bool
 	// Tick is raft's unit of time: an election takes 10. Default 100 ms.
 	Tick time.Duration
-	// LogBytesMax forces a flush of Data when the logs of all groups together hold more
-	// that is not flushed: a restart has no more than that to apply. Default 256 MiB.
+	// LogBytesMax forces a flush of Data when the logs of all groups together hold more unflushed bytes.
+	// It thereby bounds what a restart has to apply. Default 256 MiB.
 	LogBytesMax int64
 	// FlushIdle forces a flush of Data after so long without a write. Default 30 s.
 	FlushIdle time.Duration
@@ -91,8 +91,7 @@ type Options struct {
 	LocksMax int
 	// CommitLocksMax bounds the keys that one Commit or Prepare locks. Default: no limit.
 	CommitLocksMax int
-	// SweepInterval is how often the leader looks for what coordinators left behind.
-	// Default 2 s.
+	// SweepInterval is how often the leader looks for abandoned transactions. Default 2 s.
 	SweepInterval time.Duration
 	// RecordAge and RecordAgeTwo are how long records of one-phase and two-phase
 	// transactions are kept. If a group has more than RecordsMax of either, the older
@@ -110,11 +109,10 @@ type Options struct {
 	// TruncateMin is how many entries of a log are dropped at once at least, unless
 	// they have truncateBytes. Default 256.
 	TruncateMin uint64
-	// Logger hears of leadership, and of what raft says. Default: nothing.
+	// Logger gets changes of leadership and Raft's own log messages. Default: they are discarded.
 	Logger *slog.Logger
-	// OnFatal is called once when the Host can no longer keep its promises: a failed
-	// write, an entry it cannot apply. It has stopped serving. It must not call Close.
-	// Default: panic.
+	// OnFatal is called once if the Host cannot go on safely, as after a failed write or an entry that it
+	// cannot apply. The Host has stopped serving by then. OnFatal must not call Close. Default: panic.
 	OnFatal func(error)
 }
 
@@ -241,9 +239,9 @@ type Host struct {
 	drops      atomic.Uint64
 }
 
-// Open recovers the groups from the stores, creates those that are new, campaigns
-// for those of which this node is the only voter, and waits until they serve: until
-// all entries of their logs are applied again.
+// Open recovers the groups from the stores, and creates those that are new. It campaigns in each group
+// of which this node is the only voter, and waits until those groups serve. They have applied all
+// entries of their logs by then.
 func Open(o Options) (*Host, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
@@ -342,8 +340,8 @@ func (h *Host) awaitServing() error {
 	return nil
 }
 
-// Size estimates what the files of the data store have of a table, of all for 0, in bytes. Blocks
-// that it shares with others count whole, and what is in memory alone does not count.
+// Size estimates the bytes of a table in the data store's files, or those of all tables if t is 0. A
+// block that the table shares with others counts in full. Data that is only in memory does not count.
 func (h *Host) Size(t schema.TableID) (size int64, err error) {
 	for _, g := range h.list() {
 		n, err := g.Size(t)
@@ -397,8 +395,8 @@ func (h *Host) closedOr(err error) error {
 	return err
 }
 
-// fatal stops serving after an error that must not be survived: what is in memory
-// and what is on disk may differ.
+// fatal stops serving after an error that may have left the state in memory different from that on
+// disk.
 func (h *Host) fatal(err error) {
 	h.fatalOnce.Do(func() {
 		if h.ctx.Err() != nil {

@@ -14,8 +14,9 @@ type inbox struct {
 	letters
 }
 
-// letters are bounded by the group's budget of proposals (props), by raft's own
-// limits on outstanding work (msgs), and by their callers, who wait (reads, calls).
+// letters is the content of an inbox. It needs no bound of its own. The group's budget bounds props,
+// and Raft's limits on outstanding work bound msgs. The senders of reads and calls wait for their
+// answers.
 type letters struct {
 	ticks int
 	msgs  []*pb.Message
@@ -49,7 +50,8 @@ func (in *inbox) close() {
 	in.closed, in.letters = true, letters{}
 }
 
-// leave adds a message that can wait until somebody comes for another reason: for a heartbeat at most.
+// leave adds a message without waking the worker. The message waits for the group's next turn, which
+// comes with the next heartbeat at the latest.
 func (in *inbox) leave(m *pb.Message) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

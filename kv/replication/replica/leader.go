@@ -15,13 +15,13 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// leader is what a group's leader knows beyond the replicated state: who has locked
-// what, which transactions are being decided, what shards have promised. It lives
-// for one term and is lost with it. All fields are guarded by the machine's mu.
+// leader is the state of a group's leader that is not replicated, such as its locks, the transactions
+// being decided, and the reservations of rows. It exists for one term and is lost with it. The
+// machine's mu guards its fields, unless their comments say otherwise.
 type leader struct {
 	g    *Group
 	term uint64
-	// ready: the entries of all earlier terms are applied and locks recovered.
+	// ready means that the entries of all earlier terms are applied, and that their locks are recovered.
 	ready bool
 	// up is closed when ready becomes true or the term ends, lost when it ends.
 	up, lost chan struct{}
@@ -58,7 +58,8 @@ type leader struct {
 	fence *Fence
 	// repacked is the horizon that the rewrites of idle shards will have set once they are applied.
 	repacked schema.Timestamp
-	// reserved holds what shards with a cap have promised to transactions: not by ids, which come back.
+	// reserved has the rows that each transaction has reserved in shards with a row limit. The key is a
+	// pointer, because a shard's ID can be used again after a drop.
 	reserved map[TxnID]map[*shard]int64
 	// proposals holds what is in raft's hands and not applied yet.
 	proposals map[uint64]*proposal
@@ -94,8 +95,8 @@ type proposal struct {
 	l            *leader
 	term, number uint64
 	data         []byte
-	// done is called once, with the machine's mu held: the entry is applied, was
-	// refused, or (ErrUnknown) its term ended. It must not block.
+	// done is called once, with the machine's mu held, when the entry is applied or refused. If the term
+	// ends first, it is called with ErrUnknown. It must not block.
 	done func(*result)
 }
 
@@ -119,7 +120,8 @@ func (d *driver) elected(term uint64) {
 	g.leader = l
 }
 
-// deposed ends the term, if there is one: whoever waits learns it.
+// deposed ends this replica's term as the leader, if it has one, and wakes all requests that wait in
+// it.
 func (d *driver) deposed() {
 	g := d.g
 	d.leaderTerm = 0
@@ -156,8 +158,8 @@ func (g *Group) newLeader(term uint64) *leader {
 	return nil
 }
 
-// recover takes the locks of all PREPs and reserves what they insert. Only the
-// applier calls it, so the state stands still.
+// recover takes the locks of all prepared transactions, and reserves the rows that they insert. Only
+// the applier calls it, so the state cannot change meanwhile.
 func (l *leader) recover() error {
 	for txn, p := range l.g.m.preps {
 		w := writes{}
@@ -235,7 +237,7 @@ func (g *Group) current(ctx context.Context) (*leader, error) {
 // alive reports whether the term goes on; mu is held.
 func (l *leader) alive() bool { return l.g.leader == l }
 
-// notify wakes who waits for a change of deciding.
+// notify wakes the goroutines that wait for a change of l.deciding.
 func (l *leader) notify() {
 	if l.changed != nil {
 		close(l.changed)
@@ -285,7 +287,7 @@ func (l *leader) enter(ctx context.Context, txn TxnID) (leave func(), err error)
 	}
 }
 
-// promise notes that a transaction may insert n rows into a shard.
+// promise reserves n rows of a shard for a transaction.
 func (l *leader) promise(txn TxnID, s *shard, n int64) {
 	r := l.reserved[txn]
 	if r == nil {
@@ -307,7 +309,7 @@ func (l *leader) unreserve(txn TxnID) {
 	delete(l.reserved, txn)
 }
 
-// prepGone is called when a PREP was removed: its locks go, and its reservations.
+// prepGone releases a transaction's locks and reservations after its prepare record has been removed.
 func (g *Group) prepGone(txn TxnID) {
 	l := g.leader
 	if l == nil {

@@ -175,7 +175,8 @@ func (g *Group) stop() error {
 	g.cancel()
 	g.halt(ErrNotLeader)
 	g.running.Wait()
-	// Callers do the work of the committer and the collector themselves. Keep their tokens for ever.
+	// Callers may be doing the work of the committer or the collector. Taking the tokens waits for them,
+	// and keeping the tokens excludes later ones.
 	select {
 	case g.committer.committing <- struct{}{}:
 	case <-closed:

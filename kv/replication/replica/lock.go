@@ -14,7 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Wait says what Lock does about a key that somebody else has locked.
+// Wait says what Lock does about a key that another transaction has locked.
 type Wait uint8
 
 // The policies: wait for it, go on without it, or fail with a *LockedError.
@@ -35,23 +35,25 @@ type LockRequest struct {
 	Strength Strength
 	Purpose  rowlock.Purpose
 	Wait     Wait
-	// Limit, if not 0, ends a request with SkipLocked when so many keys are Held. The answer
-	// then leaves the remaining keys out.
+	// Limit, if not 0, ends a request with SkipLocked as soon as that many keys are Held. The answer then
+	// leaves the remaining keys out.
 	Limit int
-	// Timeout bounds the wait for each key; 0 is for ever.
+	// Timeout bounds the wait for each key. 0 means no limit.
 	Timeout time.Duration
 	// DeadlockTimeout is how long a wait lasts before it looks for a deadlock; 0 is Options.DeadlockTimeout.
 	DeadlockTimeout time.Duration
-	// Level is what Unlock refers to. It never falls but by Unlock.
+	// Level is recorded with the locks, so that Unlock can release those from a given level on. A
+	// transaction may use a lower level than before only after an Unlock.
 	Level uint32
-	// Apart: the lock counts beside others that the transaction has on the key with another
-	// strength or level, which may be unlocked before it. Such a request never passes a waiter.
+	// Apart keeps the lock separate from the transaction's locks on the same key with another strength or
+	// level, because those may be released first. Such a request never overtakes a waiter.
 	Apart bool
-	// Brief: the transaction waits for nobody until it ends, which is soon. Others who would skip its
-	// locks or fail for them wait instead, so that they do not notice it. It is so in all its requests or in none.
+	// Brief means that the transaction will end soon, and waits for no other transaction until then.
+	// Requests with SkipLocked or NoWait wait for its locks, so that their clients do not notice it. A
+	// transaction sets Brief in all its requests or in none.
 	Brief bool
-	// Keys is a mvcc.WriteSet of at most MaxInline bytes whose writes name the keys;
-	// only those of the kind Lock are looked up.
+	// Keys is a mvcc.WriteSet of at most MaxInline bytes, whose writes name the keys. The leader looks up
+	// the newest version only for writes of the kind mvcc.Lock.
 	Keys []byte
 	// Peek has further keys of a request with SkipLocked and without a Limit. They are not locked. Their
 	// outcomes follow those of Keys, and tell the caller which of them are still worth a request.
@@ -60,13 +62,13 @@ type LockRequest struct {
 
 func (r *LockRequest) waitsBriefly() bool { return r.Timeout > 0 && r.Timeout <= BriefWait }
 
-// Locked is what became of a key of a LockRequest.
+// Locked is the outcome of a LockRequest for one key.
 type Locked uint8
 
-// The outcomes. Held keys are locked, and the newest version is at or below the check
-// timestamp of their block, or above it: Changed, or Gone if that is a tombstone. With
-// SkipLocked only Held ones are locked, and those that the transaction had locked before.
-// A key of Peek is Free if it could have been Held.
+// The outcomes. Held means that the key is locked, and that its newest version is at or below the check
+// timestamp of its block in the write set. If that version is newer, the outcome is Changed, or Gone
+// for a tombstone. With SkipLocked, a key that is not Held stays locked only if the transaction had
+// locked it before. A key of Peek is Free if it could have been Held.
 const (
 	Held Locked = iota
 	Changed
@@ -82,12 +84,12 @@ type Locks struct{ g *Group }
 // Locks returns the part of the group that locks rows.
 func (g *Group) Locks() Locks { return Locks{g} }
 
-// Lock locks keys for a transaction, one after the other, and appends to dst what became
-// of each. It returns the term in which the locks are valid, for Write.LockTerm, also
-// after an error, when the transaction may have some of them.
+// Lock locks keys for a transaction, one after the other, and appends the outcome for each to dst. It
+// returns the term in which the locks are valid, for Write.LockTerm. It does so even after an error,
+// because the transaction may hold some of the locks then.
 //
-// Everything that was committed to a locked key is applied, so that a snapshot of the
-// data store taken afterwards has its newest version.
+// When Lock returns, every commit to a locked key has been applied. A snapshot of the data store that
+// is taken afterwards therefore has the key's newest version.
 func (lk Locks) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locked, uint64, error) {
 	l, err := lk.g.current(ctx)
 	if err == nil {
@@ -126,9 +128,9 @@ func (lk Locks) LockedByOther(txn TxnID, s Strength, shard schema.ShardID, rowKe
 // errBusy is returned by lockKey for a key that it would have to wait for.
 var errBusy = errors.New("replica: locked")
 
-// lockKey takes one lock for a transaction; ok is false when it is to be skipped. o says
-// who wants it. pushed lists the prepared transactions whose outcome the request has asked for:
-// one that holds many of the keys is asked only once.
+// lockKey takes the lock with the hash h for the owner o. ok is false if the key is to be skipped.
+// pushed lists the prepared transactions whose outcome the request has already asked for, so that a
+// holder of many keys is pushed only once.
 func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *LockRequest, pushed *[]TxnID) (ok bool, err error) {
 	mu := &l.g.m.mu
 	mu.Lock()
@@ -146,6 +148,8 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 	var w *rowlock.Waiter
 	var waitBegan time.Time
 	defer func() { l.g.waitCounter().End(waitBegan) }()
+	// Every wait below releases mu. The holders or the term may change meanwhile, so each wait is
+	// followed by a new round of all checks.
 	for l.alive() {
 		if l.isHeldBack(o.Txn) {
 			if w != nil { // the holders of other locks may be queued behind it
@@ -164,6 +168,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 			}
 			return true, nil
 		}
+		// Even a request that does not wait for locks waits for a brief holder; see LockRequest.Brief.
 		if x := t.Find(h, o.Outlasts); x != nil && r.Wait != WaitForLock {
 			mu.Unlock()
 			wire.WatchCaller(ctx) // for the same reason as in await
@@ -174,8 +179,9 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 			}
 			continue
 		}
-		// A transaction that has committed holds its locks until its groups have heard of it. Its
-		// client has the answer already, and must not find the rows locked.
+		// A committed transaction holds its locks until this group has resolved it. Its client may have the
+		// answer already, and must not find the rows locked. So a request that would skip or fail pushes it
+		// first.
 		if x := t.Find(h, func(x *rowlock.Owner) bool { return x.Prepared.Load() }); x != nil && r.Wait != WaitForLock && !slices.Contains(*pushed, x.Txn) {
 			if p := l.g.m.preps[x.Txn]; p != nil {
 				*pushed = append(*pushed, x.Txn)
@@ -217,8 +223,9 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 	return false, ErrNotLeader
 }
 
-// awaitWriters is lockKey for a watcher; mu is held. One moment without a writer is enough, so the
-// watcher does not look again after its turn, when the next writer of a busy row may have come.
+// awaitWriters is lockKey for a watcher, which waits for the writers of a key but takes no lock; mu is
+// held. The watcher needs only one moment without a writer. It does not check again after its turn,
+// because a busy row may have its next writer by then.
 func (l *leader) awaitWriters(ctx context.Context, o *rowlock.Owner, h uint64, r *LockRequest) error {
 	if l.locks.Free(o, h, nil) {
 		return nil
@@ -251,8 +258,9 @@ func (lk Locks) Unlock(txn TxnID, from uint32) {
 	}
 }
 
-// UnlockIfTakenOver is Unlock of all levels if the transaction's prepare record has taken over every
-// lock that it has got in a term, and reports whether that is so. Otherwise it releases nothing.
+// UnlockIfTakenOver releases all levels of a transaction's locks, like Unlock, and returns true. It
+// does so only if the transaction's prepare record has taken over every lock that it got in the given
+// term. Otherwise it releases nothing and returns false.
 func (lk Locks) UnlockIfTakenOver(txn TxnID, term uint64) bool {
 	g := lk.g
 	g.m.mu.Lock()
@@ -307,7 +315,7 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 		case w != nil && !ok && hash == w.Hash:
 			w.Again()
 		case w != nil:
-			// Out of the old line only now: nobody behind may overtake.
+			// The waiter leaves its old queue only after Take, so that no later waiter can overtake it.
 			l.locks.Leave(w)
 			w = nil
 		}
@@ -336,9 +344,9 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 	}
 }
 
-// await waits for w's turn. After each Options.DeadlockTimeout it asks for the fate of
-// a prepared transaction that stands in the way, and looks for a circle. If searchAfter is
-// not 0, the first search comes after that time instead.
+// await waits for w's turn. After each Options.DeadlockTimeout it pushes a prepared transaction that
+// holds the lock, and searches for a deadlock. If searchAfter is not 0, the first search comes after
+// that time instead.
 func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout, searchAfter time.Duration) error {
 	// A cancelled request that went on waiting could be granted the lock, and would block others until
 	// the sweeper finds that its transaction has ended.
@@ -354,7 +362,8 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout, searchAf
 	}
 	first := l.g.h.opts.DeadlockTimeout
 	if !w.Owner.Lasting {
-		// Two that are prepared in several groups at once meet in a circle easily.
+		// Two transactions that prepare in several groups concurrently deadlock easily, so the check comes
+		// sooner.
 		first /= 50
 	}
 	searchAt := time.Now().Add(searchAfter)
@@ -394,7 +403,7 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout, searchAf
 	}
 }
 
-// prepOf returns a PREP that w waits for, nil if there is none.
+// prepOf returns the prepare record of a transaction that holds the lock that w waits for, or nil.
 func (l *leader) prepOf(w *rowlock.Waiter) (p *prep) {
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()

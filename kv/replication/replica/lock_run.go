@@ -11,9 +11,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// lockRun carries out a LockRequest in rounds. Each round locks keys, and then looks at their newest versions.
-// Only a request with a Limit needs more than one: a consumer whose snapshot is old has to pass all the
-// rows that others have taken since, and must not need a request for each.
+// lockRun executes a LockRequest in rounds. Each round locks keys, and then looks at their newest
+// versions. Only a request with a Limit needs several rounds. A consumer with an old snapshot has to
+// pass all the rows that others have taken since, and should not need a request for each.
 type lockRun struct {
 	l        *leader
 	r        *LockRequest

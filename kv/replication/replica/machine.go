@@ -34,12 +34,11 @@ const (
 	kindPack      keys.Kind = 'y'
 )
 
-// machine is the replicated state of a group: what the entries of its log, applied
-// in order, have made of an empty one. Nothing in it depends on clock, chance, map
-// order or leadership (I5).
+// machine is the replicated state of a group, which results from applying its log entries in order.
+// Nothing in it depends on a clock, randomness, map order or leadership (I5).
 //
-// One goroutine at a time applies. It alone writes the fields, under mu, and only
-// after the data store has what they speak of; it may read them without mu.
+// Only one goroutine at a time applies entries, and only that goroutine writes the fields. It does so
+// under mu, after the data store has the data that they describe. It may read them without mu.
 type machine struct {
 	gid  schema.GroupID
 	data *store.Store
@@ -67,7 +66,7 @@ type machine struct {
 
 	mu sync.Mutex
 	replicated
-	// toldHorizons are those of the last cmdCollect: what commits at or below them is applied.
+	// toldHorizons are the horizons of the last cmdCollect. All commits at or below them are applied.
 	toldHorizons Horizons
 	// advanced, unless nil, is closed when applied grows. It is guarded by mu.
 	advanced chan struct{}
@@ -84,7 +83,7 @@ type machine struct {
 	rowLog rowLog
 }
 
-// replicated is what the entries have made: the same in all replicas.
+// replicated is the part of the state that is the same in all replicas at the same applied index.
 type replicated struct {
 	applied     uint64 // index of the newest entry applied
 	appliedTerm uint64 // its term
@@ -104,8 +103,9 @@ type replicated struct {
 	feed        feedState
 	// lastMove is the highest ID of a move that has begun or ended here.
 	lastMove schema.Timestamp
-	// alike: all replicas have their rows in one form. A group whose leaders wrote segments for
-	// themselves, before there was cmdRewrite, is that again when it has had a single replica.
+	// alike means that all replicas store their rows in the same format. It is false for a group from
+	// before cmdRewrite, whose leaders wrote segments only for themselves. It becomes true once such a
+	// group has had a single replica.
 	alike bool
 }
 
@@ -209,7 +209,8 @@ func (m *machine) load(kind keys.Kind) (err error) {
 	return nil
 }
 
-// loadKey takes one stored key: what stands between its kind and its end.
+// loadKey loads one stored key and its value into the state. key is the part between the kind and the
+// terminator.
 func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 	r := reader{b: v}
 	switch kind {
@@ -298,8 +299,8 @@ func (m *machine) close() error {
 	return m.batch.Close()
 }
 
-// errStale refuses an entry that its leader evaluated in another term than the one
-// in which it came into the log: what it was checked against may no longer hold.
+// errStale refuses an entry that was evaluated in one term, but reached the log in another. Its checks
+// may no longer hold.
 var errStale = fmt.Errorf("%w: the term ended", ErrNotLeader)
 
 // result tells what an applied entry did.
@@ -312,7 +313,7 @@ type result struct {
 	reshaped     []bool         // of cmdRewrite: in which of its shards something was done
 }
 
-// commitResult is the fate of one transaction of a cmdCommit.
+// commitResult is the outcome of one transaction of a cmdCommit.
 type commitResult struct {
 	ts  schema.Timestamp
 	err error

@@ -207,8 +207,8 @@ func (m *machine) installMove(v *Move, r *reader) (func(), error) {
 		if err != nil {
 			return nil, errors.Join(ErrMoveStep, err)
 		}
-		// The shard may bring garbage from below the timestamp up to which this replica counts as clean.
-		// A newer timestamp has it scanned all the same, also after a restart.
+		// The shard may bring garbage from below the timestamp up to which this replica counts as clean. A
+		// newer timestamp makes the collector scan it anyway, also after a restart.
 		if s.supersededTS != 0 {
 			s.supersededTS = max(s.supersededTS, at+1)
 		}

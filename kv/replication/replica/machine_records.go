@@ -9,11 +9,10 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Records answer a request that comes again. A one-phase commit has its record in
-// the pack of the entry that committed it, a two-phase transaction one of its own
-// (decision). Both are dropped when they are older than a floor, which the
-// leader raises by cmdDropRecords: so there are at most those of the last minutes,
-// and, because the leader raises it sooner when a group has many, at most so many.
+// Outcome records answer repeated requests. The record of a one-phase commit is in the pack of the
+// entry that committed it. A two-phase transaction has a record of its own (decision). Both kinds are
+// dropped once they are older than a floor, which the leader raises with cmdDropRecords. The leader
+// raises the floor sooner if a group has many records, so their number is bounded as well as their age.
 
 // record returns the decision about a transaction, if the group holds one.
 func (m *machine) record(txn TxnID) (Outcome, bool) {
@@ -83,8 +82,8 @@ func decodeDecision(v []byte) (*decision, error) {
 	return d, r.done()
 }
 
-// dropRecords applies a cmdDropRecords. Floors only rise. What is still prepared keeps its record:
-// without one it would be undecided again.
+// dropRecords applies a cmdDropRecords. Floors only rise. A transaction that is still prepared keeps
+// its record, because it would be undecided again without it.
 func (m *machine) dropRecords(body []byte) (func(), error) {
 	d, err := decodeDropRecords(body)
 	if err != nil {

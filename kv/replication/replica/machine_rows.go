@@ -80,8 +80,8 @@ func (m *machine) putVersions(ws []byte, ts schema.Timestamp) error {
 	return m.rows.Flush()
 }
 
-// takeVersions applies a write set at ts, which stays as it is until the rows are flushed. Writes to shards
-// that are gone vanish.
+// takeVersions applies a write set at ts. The bytes of ws must not change until the rows are flushed.
+// Writes to shards that no longer exist are ignored.
 func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) (err error) {
 	var s *shard
 	if !m.isWritingAhead {

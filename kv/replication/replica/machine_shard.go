@@ -38,11 +38,11 @@ type shard struct {
 	page   *shardPage
 	stored rowstore.Shard
 
-	// reserved is what transactions may still insert: the leader's, under mu.
+	// reserved is the number of rows that transactions have reserved. Only the leader keeps it, under mu.
 	reserved int64
-	// rowWrites is the counter of Group.RowWrites: the leader's, under mu.
+	// rowWrites is the counter of Group.RowWrites. Only the leader keeps it, under mu.
 	rowWrites int64
-	// writes is ShardLoad.Writes: the leader's, under mu.
+	// writes is ShardLoad.Writes. Only the leader keeps it, under mu.
 	writes int64
 
 	// churn counts the rows and index entries that were written after the commit churnSince (churn.go).
@@ -58,7 +58,7 @@ type shard struct {
 	// keyWatches changes under mu, and the applier also reads it without.
 	keyWatches atomic.Pointer[[]*KeyWatch]
 
-	// What the entry being applied adds: the applier's.
+	// These fields collect what the entry being applied adds. They belong to the applier.
 	addRows, addBytes int64
 	addChurn          int64
 	deleted           int64 // rows
@@ -108,7 +108,7 @@ func decodeShard(id schema.ShardID, v []byte) (shardState, error) {
 	return s, r.done()
 }
 
-// room returns how many rows the shard may still be promised.
+// room returns how many more rows of the shard can be reserved.
 func (s *shard) room() int64 {
 	switch {
 	case s.maxRows == 0:

@@ -10,11 +10,12 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// commit applies a cmdCommit: the transactions of one group-commit batch, each
-// with its own timestamp and fate, and one packed record for all of them. The floor
-// is not looked at: the leader has, and from then until now it has let no other
-// request of the transaction pass (leader.enter), so there is no record that could
-// have been dropped meanwhile.
+// commit applies a cmdCommit. Each transaction in it has its own timestamp and outcome, and one packed
+// record covers them all.
+//
+// commit does not check the floor, because the leader has done so. Since then the leader has admitted
+// no other request of the transaction (leader.enter), so no record can have been written and dropped
+// meanwhile.
 func (m *machine) commit(index uint64, body []byte, res *result) (func(), error) {
 	r := reader{b: body}
 	n := r.count(commitItemSize)
@@ -70,8 +71,8 @@ func (m *machine) commit(index uint64, body []byte, res *result) (func(), error)
 	}, nil
 }
 
-// fate returns what is known of a transaction without looking at its writes: a
-// record, or that it may have had one.
+// fate returns a transaction's outcome from its record. Without a record, it returns ErrExpired if
+// attempt is below the floor, because the record may have been dropped. Otherwise known is false.
 func (m *machine) fate(txn TxnID, attempt, floor schema.Timestamp) (o Outcome, err error, known bool) {
 	if o, ok := m.record(txn); ok {
 		if !o.Committed {
@@ -135,9 +136,9 @@ func (m *machine) prepare(body []byte, res *result) (func(), error) {
 	return func() { m.preps[p.txn] = p }, nil
 }
 
-// decide applies a cmdDecide at the anchor: the first decision in the log stands.
-// Writes that lie in the PREP become versions at once; staged ones, which may be
-// many, wait for a cmdResolve. So do all writes of a scheduled commit.
+// decide applies a cmdDecide at the anchor. The first decision in the log is final. If a commit has all
+// its writes in the prepare record, they become versions at once. A commit with staged chunks, which
+// may be many, waits for a cmdResolve, and so does a scheduled commit.
 func (m *machine) decide(body []byte, res *result) (func(), error) {
 	txn, o, err := decodeOutcome(body)
 	if err != nil {
@@ -188,8 +189,8 @@ func (m *machine) decide(body []byte, res *result) (func(), error) {
 	}, nil
 }
 
-// resolve applies a cmdResolve. The versions come first, part by part; the PREP,
-// the chunks and the applied index go with the last part (I2).
+// resolve applies a cmdResolve. It writes the versions first, possibly in several batches. The last
+// batch also removes the prepare record and the chunks, and advances the applied index (I2).
 func (m *machine) resolve(body []byte, storesRecord bool, res *result) (func(), error) {
 	txn, o, err := decodeOutcome(body)
 	if err != nil {
@@ -206,8 +207,8 @@ func (m *machine) resolve(body []byte, storesRecord bool, res *result) (func(), 
 	res.outcome = o
 	p := m.preps[txn]
 	if p == nil {
-		// Without a PREP there can be nothing to commit here; chunks of a
-		// transaction that was given up can.
+		// Without a prepare record there is nothing to commit here. But an aborted transaction may have
+		// left chunks.
 		if o.Committed || m.staged[txn] == nil {
 			return nil, nil
 		}
@@ -218,7 +219,7 @@ func (m *machine) resolve(body []byte, storesRecord bool, res *result) (func(), 
 		if err != nil {
 			return nil, err
 		}
-		// Chunks were written before what the PREP carries.
+		// The chunks come first, because they were written before the writes in the prepare record.
 		err = m.putTxn(txn, p.staged, ws, o.TS)
 		if err = errors.Join(err, closer()); err != nil {
 			return nil, err
@@ -316,8 +317,8 @@ func (m *machine) deleteChunks(txn TxnID) error {
 	return m.batch.DeleteRange(from, to, nil)
 }
 
-// prepWrites returns the writes inside a PREP, valid until closer is called.
-// Leader and applier use it.
+// prepWrites returns the writes inside a prepare record, which are valid until closer is called. Both
+// the leader and the applier call it.
 func (m *machine) prepWrites(p *prep) (ws []byte, closer func() error, err error) {
 	if !p.inline {
 		return nil, func() error { return nil }, nil

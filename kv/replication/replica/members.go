@@ -11,14 +11,15 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// Members are the replicas of a group by their ids in it. An id is never used again: a
-// replica that was removed, or has lost its stores, comes back with another.
+// Members are the replicas of a group, by their IDs in it. An ID is never used again. A replica that
+// was removed, or has lost its stores, returns with a new ID.
 type Members struct {
 	// Voters decide; Learners only follow.
 	Voters, Learners []uint64
 }
 
-// errChanging: raft takes one change at a time.
+// errChanging refuses a change of members while another is in progress, because Raft allows only one at
+// a time.
 var errChanging = errors.New("replica: another membership change is in progress")
 
 // Change makes a group consist of the given members, in one step whatever their number
@@ -52,7 +53,7 @@ func (g *Group) ChangeInTerm(ctx context.Context, term uint64, want Members) err
 	}
 }
 
-// change proposes what is missing; done says that nothing is.
+// change proposes the change of members that leads to want. done reports that no change was needed.
 func (l *leader) change(ctx context.Context, want Members) (done bool, err error) {
 	g := l.g
 	ch, nothing := make(chan error, 1), make(chan struct{}, 1)

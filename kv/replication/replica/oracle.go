@@ -6,8 +6,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file is what package tso needs of the system group: a bound in the
-// replicated state, and to know for sure that this replica leads.
+// This file has what package tso needs from the system group. That is a bound in the replicated state,
+// and a way to confirm that this replica leads.
 
 // Serving returns the term in which this replica leads and serves, 0 if it does
 // not. It costs one atomic load.
@@ -29,9 +29,8 @@ func (g *Group) Lead(ctx context.Context) (term uint64, err error) {
 	return l.term, nil
 }
 
-// Confirm returns nil if this replica has served in a term without a break until
-// some moment after the call began; else ErrNotLeader. A replica that is the only
-// voter knows without asking anyone.
+// Confirm returns nil if this replica has served in a term without a break, until some moment after the
+// call began. It returns ErrNotLeader if it has not. A sole voter needs to ask no other replica.
 func (g *Group) Confirm(ctx context.Context, term uint64) error {
 	if g.sole.Load() && g.serving.Load() == term {
 		return nil
@@ -46,8 +45,7 @@ func (g *Group) Confirm(ctx context.Context, term uint64) error {
 	return l.confirm(ctx)
 }
 
-// Bound returns the oracle's bound: no timestamp at or above it was handed out
-// unless by the present leader.
+// Bound returns the oracle's bound. No earlier leader has issued a timestamp at or above it.
 func (g *Group) Bound() schema.Timestamp {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()

@@ -98,8 +98,8 @@ func (g *Group) isBusy() bool {
 	return g.hasSmallCommits() || g.h.opts.Admission.IsBusy()
 }
 
-// paceWrite returns when a large entry may be proposed, which brings so many bytes of new rows. The caller
-// calls done once the entry is applied.
+// paceWrite waits until a large entry with newBytes of new rows may be proposed. The caller calls done
+// once the entry is applied.
 func (g *Group) paceWrite(ctx context.Context, newBytes int) (done func()) {
 	if g.isBusy() {
 		g.h.opts.Data.AwaitMemTable(ctx)

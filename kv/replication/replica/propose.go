@@ -5,16 +5,16 @@ import (
 	"fmt"
 )
 
-// budgetBytes bounds the proposals of a group that are not applied yet. Who
-// proposes waits for room; a longer one has all of it.
+// budgetBytes bounds the proposals of a group that are not applied yet. A proposer waits until its
+// entry fits. An entry that is larger than the budget takes all of it.
 const budgetBytes = 8 << 20
 
 // A request of more than bulkBytes is a bulk write. Those may take only bulkBudgetBytes of the budget,
 // so a small commit never queues behind more than that, however many loads are running.
 const bulkBytes, bulkBudgetBytes = 64 << 10, 4<<20 + 64<<10
 
-// admitBulk waits until a request of so many bytes may be proposed. The caller calls done after
-// its entry has been applied.
+// admitBulk waits until a request of the given size may be proposed. The caller calls done after its
+// entry has been applied.
 func (cm *Committer) admitBulk(ctx context.Context, bytes int) (done func(), err error) {
 	if bytes <= bulkBytes {
 		return func() {}, nil
@@ -26,9 +26,9 @@ func (cm *Committer) admitBulk(ctx context.Context, bytes int) (done func(), err
 // cost is what a proposal takes of the budget.
 func cost(bytes int) int64 { return min(budgetBytes, int64(bytes)+256) }
 
-// propose hands an entry to raft in the leader's term. It returns an error if that
-// has not happened, and else done will be called. encode appends the command's
-// body; size is about its length.
+// propose hands an entry to Raft in the leader's term. If it returns nil, done will be called exactly
+// once. After an error, done is not called. encode appends the command's body, whose length is about
+// size.
 func (l *leader) propose(ctx context.Context, cmd command, size int, encode func([]byte) []byte, done func(*result)) error {
 	p, err := l.newProposal(ctx, cmd, size, encode, done)
 	if err == nil {

@@ -18,9 +18,9 @@ import (
 // for the check.
 const MaxReferences = 16
 
-// CheckReferences reports for each of some rows of this group whether a commit at ts may refer to it: the
-// row exists, has not changed since ts, and nobody has locked it to remove it. ts must have been reserved
-// before the call, and before any witness in ctx was taken. The call waits for no transaction.
+// CheckReferences reports for each of some rows of this group whether a commit at ts may refer to it.
+// It may if the row exists, has not changed since ts, and is not locked for removal. ts must have been
+// reserved before the call, and before any witness in ctx was taken. The call waits for no transaction.
 func (g *Group) CheckReferences(ctx context.Context, locators [][]byte, ts schema.Timestamp) ([]bool, error) {
 	l, err := g.current(ctx)
 	if err == nil {

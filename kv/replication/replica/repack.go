@@ -14,9 +14,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Local changes in which form a group stores the rows that it has: as versions, in parts, in
-// segments. All replicas do it at the same place of the log; only one without others does it at once,
-// and writes nothing twice. It is the leader's, for as long as its term is.
+// Local changes the format in which a group stores its rows, among versions, parts and segments. All
+// replicas make a change at the same position of the log. A replica without others makes it directly,
+// so that it does not write the data twice. A Local belongs to the leader, and is valid for one term.
 type Local struct {
 	*leader
 	isDraft bool
@@ -29,7 +29,8 @@ func (l Local) OfDraft() Local { return Local{leader: l.leader, isDraft: true} }
 // draftFlag is set in the piece count of a cmdRewrite that comes from Local.OfDraft.
 const draftFlag = 1 << 31
 
-// Local returns what changes forms in the present term; nothing can be changed where the group is not led.
+// Local returns the Local of the present term. If this replica does not lead, the result refuses all
+// changes.
 func (g *Group) Local() Local {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
@@ -44,15 +45,17 @@ func (l Local) Apply(b *store.Batch) error {
 	return l.rewrite(context.Background(), &rewrite{batch: b.Repr()})
 }
 
-// Repacked is a part of Repack: the row key of its first row, and the part as a write of
-// mvcc.Pack has it.
+// Repacked is one of the parts that Repack stores. RowKey is the key of its first row, and Part is
+// encoded as in a write of mvcc.Pack.
 type Repacked struct{ RowKey, Part []byte }
 
-// Repack puts parts in the place of what there is of a shard's rows in the half-open
-// range [from, to) of row keys, which end as bounds do: the same rows as of the shard's newest
-// commit, last, below which nobody may read any more. ok is false, and nothing is done, when
-// that is not its newest commit now, or a transaction that is prepared or being decided writes the
-// shard: its coordinator may have left it, and its rows be older.
+// Repack replaces a shard's rows in the half-open range [from, to) of row keys with parts. from and to
+// are encoded as bounds. The parts must have the same rows as of last, which is the shard's newest
+// commit. No transaction may read below last any more.
+//
+// ok is false, and nothing is done, if the shard has a newer commit by now. The same holds if a
+// prepared or deciding transaction writes the shard, because its coordinator may have abandoned it and
+// its rows may be older.
 func (l Local) Repack(ctx context.Context, id schema.ShardID, last schema.Timestamp, from, to []byte, parts []Repacked) (ok bool, err error) {
 	w := rewrite{}
 	w.add(l, reshaped{id: id, last: last, from: from, to: to, parts: parts, done: &ok})
@@ -79,7 +82,7 @@ func (l Local) Exchange(ctx context.Context, shards []Exchange) error {
 	return l.rewrite(ctx, &w)
 }
 
-// rewrite is what a cmdRewrite does: all at once.
+// rewrite is the content of a cmdRewrite, which is applied atomically.
 type rewrite struct {
 	shards []reshaped // of one table
 	batch  []byte     // of the data store, as its Repr has it
@@ -94,7 +97,7 @@ type rewrite struct {
 	mustBeLogged bool
 }
 
-// setDone tells the caller for which of its shards or lists the rewrite has been carried out.
+// setDone tells the caller for which of its shards or lists the rewrite has been applied.
 func (w *rewrite) setDone(done []bool) {
 	for i, s := range w.shards {
 		*s.done = done[i]
@@ -177,8 +180,8 @@ func decodeRewrite(b []byte) (w rewrite, err error) {
 // errShared says that a replica is not the only one any more.
 var errShared = errors.New("replica: other replicas have to follow")
 
-// rewrite carries w out. Once it has begun it returns when that is done or will never be, whatever becomes of
-// ctx: who writes next builds on it.
+// rewrite applies w to the group. Once it has begun, it ignores ctx and returns only when w is applied
+// or never will be, because the next rewrite builds on this one.
 func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	switch {
 	case l.leader == nil:
@@ -227,8 +230,8 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	return nil
 }
 
-// alone is rewrite of this replica only, between two entries and without the log: what a crash undoes is
-// done again some time.
+// alone applies a rewrite to this replica only, between two entries and without the log. A crash may
+// undo it, and the rows are then rewritten again later.
 func (l Local) alone(w *rewrite) error {
 	g := l.g
 	return g.betweenEntries(func() (err error) {
@@ -262,7 +265,7 @@ func (m *machine) pieceKey(n uint32) []byte {
 	return keys.AppendEnd(binary.BigEndian.AppendUint32(keys.AppendPrefix(nil, m.gid, kindPiece), n))
 }
 
-// piece stores a piece of a rewrite: body is its number and what it has.
+// piece stores a piece of a rewrite. body has the piece's number, followed by its bytes.
 func (m *machine) piece(body []byte) error {
 	r := reader{b: body}
 	n := r.uint32()
@@ -282,7 +285,8 @@ func (m *machine) dropPieces() error {
 	return m.batch.DeleteRange(from, to, nil)
 }
 
-// rewrite applies a cmdRewrite, cmdFencedRewrite or cmdPackIndexes: body is how many pieces came before, and the last one.
+// rewrite applies a cmdRewrite, cmdFencedRewrite or cmdPackIndexes. body has the number of earlier
+// pieces, followed by the last piece.
 func (m *machine) rewrite(cmd command, body []byte, res *result) error {
 	r := reader{b: body}
 	pieces := r.uint32()
@@ -353,7 +357,7 @@ func (m *machine) reshape(w *rewrite) (done []bool, err error) {
 	if err := m.put(resting); err != nil {
 		return nil, err
 	}
-	// Nobody reads below it any more, and nobody can when another replica leads.
+	// No transaction reads below newest any more. The horizon enforces that under later leaders too.
 	horizon := newest
 	if w.isDraft {
 		horizon = 0
@@ -361,8 +365,8 @@ func (m *machine) reshape(w *rewrite) (done []bool, err error) {
 	return done, m.rows.ForgetPast(horizon, w.shards[0].id.Table, newest)
 }
 
-// put puts rows in the place of those that this replica has, which may lie in more versions and parts
-// than the leader had: it has collected at another time.
+// put replaces this replica's rows with the given parts. The replica may have more versions and parts
+// than the leader had, because each replica collects garbage at its own time.
 func (m *machine) put(shards []*reshaped) error {
 	var ids, whole []schema.ShardID
 	var ranges []rowstore.Range

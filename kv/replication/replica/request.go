@@ -10,8 +10,8 @@ import (
 const (
 	// MaxInline is the most bytes of a write set in one request, and of a chunk with several writes.
 	MaxInline = 1 << 20
-	// MaxChunk is the most bytes of a chunk, for a row that is longer: an entry of the log is this
-	// plus a small header. All commits of the group wait behind it.
+	// MaxChunk is the greatest size of a chunk, which only a very long row needs. Its log entry has a
+	// small header in addition. All later commits of the group wait for that entry.
 	MaxChunk = 24<<20 + 64<<10
 )
 
@@ -25,9 +25,9 @@ type Oracle interface {
 
 // Guard has the last word on a commit, once the commit has its timestamp.
 type Guard interface {
-	// Check judges a transaction as of the metadata revision that came with its commit timestamp,
-	// or a later one. It returns ErrSchemaChanged if a table is gone or has another version,
-	// ErrAborted if the coordinator has died, and ErrLocksLost if a term in held has ended.
+	// Check verifies a transaction against the metadata revision that came with its commit timestamp, or
+	// a later one. It returns ErrSchemaChanged if a table is gone or has another version, ErrAborted if
+	// the coordinator has died, and ErrLocksLost if a term in held has ended.
 	Check(ctx context.Context, rev int64, txn TxnID, tables []TableVersion, held []HeldLocks) error
 	// CheckBasis returns ErrSchemaChanged if the metadata at that revision, or a later one, differs
 	// from what the statement has used.
@@ -62,11 +62,11 @@ type Write struct {
 	// LockTerm is the term of the locks that Locks.Lock gave the transaction here, 0 if
 	// it has none. A provisional statement names the term in which it has read.
 	LockTerm uint64
-	// Session waits for locks, LockTimeout bounds the wait for each; 0 is for ever.
+	// Session is the session that waits for locks. LockTimeout bounds each wait, and 0 means no limit.
 	Session     SessionID
 	LockTimeout time.Duration
-	// Again: the caller runs the transaction anew after a conflict, so that it need not
-	// wait for keys that others have locked by Locks.Lock: it gets ErrLocked.
+	// Again means that the caller reruns the transaction after a conflict. The request then does not wait
+	// for keys that others have locked with Locks.Lock, and returns ErrLocked instead.
 	Again bool
 	// Staged counts the chunks 0, 1, … that Stage has stored before.
 	Staged uint32
@@ -93,7 +93,7 @@ type CommitRequest struct {
 	OracleTerm uint64
 }
 
-// PrepareRequest asks a group to promise the commit of its part of a transaction.
+// PrepareRequest asks a group to prepare its part of a two-phase commit.
 type PrepareRequest struct {
 	Write
 	// Anchor is the participant whose record decides. It has all writes of the kind mvcc.Record.
@@ -105,7 +105,7 @@ type PrepareRequest struct {
 	IsScheduled bool
 }
 
-// Outcome is the fate of a transaction; the zero value is an abort.
+// Outcome says whether a transaction has committed, and when. The zero value is an abort.
 type Outcome struct {
 	Committed bool
 	TS        schema.Timestamp // commit timestamp; 0 when aborted

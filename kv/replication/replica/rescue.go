@@ -125,7 +125,7 @@ func (h *Host) appendRescue(id schema.GroupID, term uint64, correct func(Content
 	if err != nil {
 		return err
 	}
-	// applyRest has skipped the changes of members, which a replay after a crash would carry out.
+	// applyRest has skipped the changes of members, which a replay after a crash would apply.
 	if err := h.opts.Data.Flush(); err != nil {
 		return err
 	}

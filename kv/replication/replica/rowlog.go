@@ -53,7 +53,7 @@ func (g *Group) WrittenSince(table schema.TableID, since schema.Timestamp) (writ
 }
 
 // rowLog has the keys of the last rows that were written to a group's tracked tables. It exists only in
-// memory, and saves a scan of the versions to those who look for changed rows.
+// memory. It saves a scan of the versions in the search for changed rows.
 type rowLog struct {
 	tracked func(schema.TableID) bool // nil tracks no table
 	share   *store.Share

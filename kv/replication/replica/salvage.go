@@ -233,8 +233,9 @@ func (s *Salvage) Replay(ctx context.Context) (*SalvagedState, error) {
 	return state, m.close()
 }
 
-// EachResolved calls f with the outcomes that the retained log has carried out. A participant keeps
-// no other record of an abort, and none of a commit that a plain cmdResolve has resolved.
+// EachResolved calls f with the outcome of each transaction that the retained log has resolved. A
+// participant keeps no other record of an abort, and none of a commit that a plain cmdResolve has
+// resolved.
 func (s *Salvage) EachResolved(ctx context.Context, f func(TxnID, Outcome)) error {
 	return s.eachEntry(ctx, s.log.First(), func(e *pb.Entry) error {
 		if e.GetType() != pb.EntryNormal || len(e.Data) == 0 {

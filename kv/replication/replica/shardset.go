@@ -54,7 +54,7 @@ type growth struct {
 	after, before int64
 }
 
-// add notes bytes that were written when so many flushes had begun.
+// add notes bytes that were written when the number of begun flushes was begun.
 func (g *growth) add(begun uint64, bytes int64) {
 	switch begun {
 	case g.flush:
@@ -66,7 +66,7 @@ func (g *growth) add(begun uint64, bytes int64) {
 	g.after += bytes
 }
 
-// unflushed returns the bytes that are in no file when so many flushes have ended.
+// unflushed returns the bytes that are not in a file yet, given the number of flushes that have ended.
 func (g *growth) unflushed(ended uint64) int64 {
 	switch {
 	case ended > g.flush:

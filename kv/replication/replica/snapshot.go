@@ -20,34 +20,34 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// A raft snapshot is a group's whole key range as it lies in the data store at one applied
-// index. Its stream is blocks, the last of which is empty:
+// A Raft snapshot is a group's whole key range in the data store, at one applied index. It is sent as a
+// stream of blocks, the last of which is empty:
 //
 //	offset  bytes   block
 //	0       4       length of the pairs, u32 LE
 //	4       8       xxhash64 of the pairs of this and all earlier blocks, u64 LE
 //	12      length  pairs: uvarint length of the key │ key │ uvarint length of the value │ value
 //
-// The receiver writes the pairs to files (store.Import). When raft takes the snapshot, the
-// applier notes in the log store that it installs it, puts the files in the place of the
-// group's range, and the worker begins the log anew behind it, both durably. A crash
-// between the last two leaves the note and the data ahead of the log: Open then does the
-// rest.
+// The receiver writes the pairs to files (store.Import). When Raft accepts the snapshot, the applier
+// notes the installation in the log store, and replaces the group's range with the files. The worker
+// then restarts the log after the snapshot. Both steps are durable. A crash between them leaves the
+// note, and data that is ahead of the log. Open then completes the installation.
 
 const (
-	// blockTarget is when a block of a snapshot ends, blockMax what one pair may make of it.
+	// A block of a snapshot ends once it has blockTarget bytes. One long pair may extend it to blockMax.
 	blockTarget = 256 << 10
 	blockMax    = 1 << 30
 	blockHeader = 4 + 8
-	// smallSnapshot is how many bytes are taken whatever Options.Room says: they may be what is left after a DROP TABLE.
+	// smallSnapshot is the size up to which a snapshot is accepted regardless of Options.Room. Such a
+	// snapshot may be all that is left after a DROP TABLE.
 	smallSnapshot = 16 << 20
 )
 
 // errSnapshotRefused tells the sender that raft had no use for a snapshot.
 var errSnapshotRefused = errors.New("replica: snapshot refused")
 
-// snapshotOf returns what raft must know of the group's state in a reader: its index, the
-// term of that entry and the members by then.
+// snapshotOf returns Raft's metadata for the group's state in r. That is the applied index, the term of
+// that entry, and the members at that index.
 func (d *driver) snapshotOf(r store.Reader) (*pb.SnapshotMetadata, error) {
 	v, err := getCopy(r, keys.Applied(d.g.id))
 	if err != nil {
@@ -191,8 +191,8 @@ func (s *incoming) refuse() error {
 	return err
 }
 
-// resumeAfterSnapshot begins the log behind a snapshot that is installed, and writes what raft wanted
-// written since.
+// resumeAfterSnapshot restarts the log after an installed snapshot, and does the writes that Raft has
+// requested since.
 func (d *driver) resumeAfterSnapshot(t *turn) {
 	held := d.held
 	d.held = nil

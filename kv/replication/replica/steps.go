@@ -66,7 +66,8 @@ func (l *leader) takeSteps(ctx context.Context, txn TxnID, ts schema.Timestamp, 
 	return left, err
 }
 
-// isOnSchedule reports whether a scheduled commit can afford to rest before it has written so many chunks.
+// isOnSchedule reports whether a scheduled commit has time to pause before it has written the given
+// number of its chunks.
 func isOnSchedule(ts schema.Timestamp, written, chunks uint32) bool {
 	// Its booking ends after 90 seconds (package tso), and from then on readers would wait for all that is left.
 	const allowed = time.Minute

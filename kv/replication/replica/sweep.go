@@ -53,7 +53,7 @@ type findings struct {
 	// the other transactions that already did at the last sweep.
 	dead, old []TxnID
 	preps     map[TxnID]*prep
-	// commits of two phases whose participants may not all have heard of it.
+	// commits are the two-phase commits that some participant may not have resolved yet.
 	commits map[TxnID]*decision
 }
 
@@ -97,7 +97,7 @@ func (cm *Committer) finishAbandoned(ctx context.Context, txn TxnID) error {
 	case p == nil && busy:
 		return nil // a delayed request is running; the next sweep sees what it leaves
 	case p == nil:
-		// No entry of it can commit any more: its chunks will be missing.
+		// The transaction cannot commit afterwards, because its chunks will be missing.
 		return cm.Resolve(ctx, txn, Outcome{})
 	}
 	anchor := g.h.participant(p.anchor)
@@ -163,7 +163,8 @@ func (cm *Committer) finishCommit(ctx context.Context, txn TxnID, d *decision) e
 			return err
 		}
 	}
-	// Only now may the record go: a participant that finds none takes the transaction for aborted.
+	// Only now may the record be dropped, because a participant that finds none takes the transaction for
+	// aborted.
 	cm.Forget(txn)
 	return nil
 }
@@ -174,7 +175,7 @@ func (l *leader) dropOld(ctx context.Context) error {
 	g.m.mu.Lock()
 	now := l.estimate()
 	d := dropRecords{one: before(now, g.h.opts.RecordAge), two: before(now, g.h.opts.RecordAgeTwo)}
-	// Too many to keep that long: the older half goes.
+	// There are too many records to keep for the usual time, so the older half is dropped.
 	left := len(g.m.one)
 	for i := 0; i < len(g.m.packs) && len(g.m.one) > g.h.opts.RecordsMax && left > g.h.opts.RecordsMax/2; i++ {
 		left -= len(g.m.packs[i].txns)

@@ -20,18 +20,18 @@ type Message = pb.Message
 // Transport reaches the replicas of a group on other nodes. It knows the node of a
 // replica by the group's metadata.
 type Transport interface {
-	// Send passes a message on to replica m.To of the group: to Receive of its Host. It
-	// does not block, and it may lose, delay, repeat and reorder messages; it reports false
-	// for one that is lost for certain. The message must not change any more.
+	// Send passes a message to replica m.To of the group, whose Host gets it through Receive. Send does
+	// not block. It may lose, delay, repeat and reorder messages, and returns false if the message is
+	// certainly lost. The caller must not change the message afterwards.
 	Send(g schema.GroupID, m *Message) bool
-	// SendSnapshot brings a snapshot to replica m.To: what write writes is read by
-	// ReceiveSnapshot of its Host, whose error it returns. It must not return while write is
-	// still running, because the caller then releases the state that write reads.
+	// SendSnapshot sends a snapshot to replica m.To. ReceiveSnapshot of that replica's Host reads what
+	// write produces, and SendSnapshot returns its error. It must not return while write is still
+	// running, because the caller then releases the state that write reads.
 	SendSnapshot(ctx context.Context, g schema.GroupID, m *Message, write func(io.Writer) error) error
 }
 
-// Participant is a group as others see it that share a transaction with it: on whatever
-// node its leader is.
+// Participant is a group as the other groups of a transaction see it. Its calls reach the group's
+// leader on any node.
 type Participant interface {
 	Status(ctx context.Context, txn TxnID, attempt schema.Timestamp) (Status, schema.Timestamp, error)
 	StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Timestamp) (Status, schema.Timestamp, error)
@@ -39,8 +39,8 @@ type Participant interface {
 	Resolve(ctx context.Context, txn TxnID, o Outcome) error
 }
 
-// Urgent reports whether a message keeps a leader in office or elects one: whoever holds
-// it up behind others causes elections.
+// Urgent reports whether a message keeps a leader in office or elects one. A transport that delays such
+// messages behind others causes elections.
 func Urgent(m *Message) bool {
 	switch m.GetType() {
 	case pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow:
@@ -154,11 +154,12 @@ func (d *driver) sendSnapshot(m *Message) {
 	})
 }
 
-// snapshotPause bounds, in ticks, how long raft does not hear that a snapshot has failed.
+// snapshotPause bounds, in ticks, the delay before Raft is told that a snapshot has failed.
 const snapshotPause = 300
 
-// snapshotFailed returns when raft may try again, which it does at once: after a few times as long as the attempt took. If
-// that has met damaged rows, another node gets to lead, whose replica may be sound; once, for it may not.
+// snapshotFailed pauses after a failed snapshot, for a few times as long as the attempt took, because
+// Raft retries at once. If the attempt has met damaged rows, it first transfers the leadership to a
+// replica that may be sound. It does that only once, because that replica may be damaged too.
 func (d *driver) snapshotFailed(to uint64, err error, took time.Duration) {
 	g := d.g
 	h, most := g.h, snapshotPause*g.h.opts.Tick

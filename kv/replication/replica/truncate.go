@@ -27,9 +27,9 @@ func (d *driver) truncateLog(b *raftlog.Batch) error {
 	return g.log.Truncate(b, to)
 }
 
-// behindOthers returns up to which entry no other replica needs the log. One that is away
-// has Options.LogKeep to come back, or more (lag.go); for one that catches up, by a snapshot perhaps, the log
-// stays as long as it is shorter than another snapshot.
+// behindOthers returns the index up to which no other replica needs the log. For an absent replica, the
+// log keeps Options.LogKeep bytes, or more (lag.go). For a replica that is catching up, perhaps after a
+// snapshot, the log is kept as long as it is smaller than another snapshot.
 func (d *driver) behindOthers() uint64 {
 	g := d.g
 	to, most := g.log.Behind(g.h.opts.LogKeep), g.log.Behind(max(g.h.opts.LogKeep, g.size.Load()))

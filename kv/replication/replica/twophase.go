@@ -10,10 +10,10 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// Prepare locks, checks and stores the transaction's writes in this group so that
-// they can be committed later, come what may. Repeating it is harmless. After an
-// error other than one that wraps ErrUnknown nothing is prepared; staged chunks wait
-// for Resolve(abort).
+// Prepare locks, validates and stores the transaction's writes in this group. They can then be
+// committed later, even after a crash or a change of leader. A repeated request is harmless. After an
+// error that wraps ErrUnknown the transaction may be prepared. After any other error this request has
+// prepared nothing, and the staged chunks stay until Resolve aborts the transaction.
 func (cm *Committer) Prepare(ctx context.Context, r PrepareRequest) error {
 	g := cm.g
 	if len(r.WriteSet) > MaxInline {
@@ -23,6 +23,7 @@ func (cm *Committer) Prepare(ctx context.Context, r PrepareRequest) error {
 	if err != nil {
 		return err
 	}
+	// Requests of one transaction take turns, so a repeated Prepare finds the record of the first.
 	leave, err := l.enter(ctx, r.Txn)
 	if err != nil {
 		return err
@@ -51,7 +52,7 @@ func (cm *Committer) Prepare(ctx context.Context, r PrepareRequest) error {
 		return appendPrep(b, &p, r.WriteSet)
 	}, func(res *result) {
 		if res.err == nil && !res.outcome.Committed {
-			// From here on the locks are the PREP's.
+			// From here on the locks belong to the prepare record, and no longer to this request (I8).
 			a.o.Prepared.Store(true)
 			l.prepared[r.Txn], l.positions[r.Txn] = a.o, a.positions
 		} else {
@@ -84,13 +85,15 @@ func (cm *Committer) isPrepared(txn TxnID) bool {
 	return cm.g.m.preps[txn] != nil
 }
 
-// Decide commits or aborts a transaction; this group is its anchor. The first
-// decision stands and is returned by every later call, whatever it asks, as long as
-// the record is kept: an hour, and until Forget. With commit it returns ErrTxnUnknown
-// if the transaction is not prepared here and ErrSchemaChanged if one of its tables
-// changed; then nothing is decided. Where attempt, that of its PrepareRequest, is so old that
-// there may have been a record, that is ErrExpired; 0 never is. After a commit every
-// participant, this one included, needs Resolve.
+// Decide commits or aborts a transaction whose anchor is this group. The first decision is final. Every
+// later call returns it, whatever that call asks for, as long as the outcome record is kept: normally
+// for an hour, and at least until Forget. After a commit, every participant needs Resolve, including
+// this one.
+//
+// A request to commit returns ErrTxnUnknown if the transaction is not prepared here, and
+// ErrSchemaChanged if one of its tables has changed. Nothing is decided then. attempt is the AttemptTS
+// of the PrepareRequest. If it is so old that a record may have been dropped, ErrExpired replaces
+// ErrTxnUnknown. An attempt of 0 never expires.
 func (cm *Committer) Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp, commit bool) (Outcome, error) {
 	return cm.DecideWith(ctx, DecideRequest{Txn: txn, AttemptTS: attempt, Commit: commit})
 }
@@ -186,8 +189,8 @@ func (cm *Committer) DecideWith(ctx context.Context, r DecideRequest) (Outcome, 
 	}
 }
 
-// stamp takes the timestamp of a decision and has the Guard check a commit at it.
-// An abort gets one too: it tells when its record may be dropped.
+// stamp takes the timestamp of a decision. For a commit, it then runs the Guard's check and r.Validate
+// at that timestamp. An abort gets a timestamp too, which determines when its record may be dropped.
 func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, r *DecideRequest) error {
 	ts, rev, err := l.commitTimestamp(ctx, d.positions, r.Booked)
 	if err != nil {
@@ -241,10 +244,10 @@ type resolution struct {
 	ended   chan struct{}
 }
 
-// Resolve turns the prepared writes of a transaction into versions at o.TS, or
-// drops them, and drops staged chunks and reservations. It does nothing for a
-// transaction the group does not know. It returns when that is done; with millions
-// of rows that takes seconds.
+// Resolve applies a transaction's outcome in this group. A commit turns the prepared writes into
+// versions at o.TS, and an abort drops them. Resolve also drops the staged chunks and the reservations.
+// It does nothing for a transaction that the group does not know. It returns when the outcome is
+// applied, which takes seconds for millions of rows.
 func (cm *Committer) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 	g := cm.g
 	l, err := g.current(ctx)
@@ -263,7 +266,8 @@ func (cm *Committer) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		if !o.Committed || isRecorded {
 			return nil
 		}
-		// It may be prepared at the next leader, and the anchor forgets what all have carried out.
+		// This leader may be deposed, and its successor may have the prepare record. A success would let
+		// the anchor forget a commit that is not resolved here, so the leadership is confirmed first.
 		return l.confirm(ctx)
 	}
 	// Many readers may meet the same transaction. One resolves it, and the others wait for that.
@@ -271,7 +275,7 @@ func (cm *Committer) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		g.m.mu.Unlock()
 		select {
 		case <-busy.ended:
-			return cm.Resolve(ctx, txn, o) // nothing is left, or the first one failed
+			return cm.Resolve(ctx, txn, o) // finds nothing to do, unless the first call has failed
 		case <-l.lost:
 			return ErrNotLeader
 		case <-ctx.Done():
@@ -328,10 +332,12 @@ func (cm *Committer) Forget(txn TxnID) {
 	}
 }
 
-// Status returns what the group, as the anchor, knows of a transaction. It waits
-// while the transaction is being decided. attempt is that of the request which prepared it
-// elsewhere: where it is below the floor and there is neither a record nor a PREP, it was
-// aborted, since the record of a commit stays until all groups have carried it out.
+// Status returns the state of a transaction whose anchor is this group. It waits while the transaction
+// is being decided.
+//
+// attempt is the attempt timestamp in the caller's prepare record. If it is below the floor, and the
+// anchor has neither an outcome record nor a prepare record, the transaction counts as aborted. That is
+// safe because the record of a commit stays until all participants have resolved it.
 func (cm *Committer) Status(ctx context.Context, txn TxnID, attempt schema.Timestamp) (Status, schema.Timestamp, error) {
 	return cm.StatusAt(ctx, txn, attempt, mvcc.MaxTimestamp)
 }
@@ -399,8 +405,9 @@ func (l *leader) sleep(ctx context.Context, d time.Duration) error {
 	return l.waitFor(ctx, over)
 }
 
-// knownOutcome returns the outcome of a PREP if this node has heard of it, and otherwise the zero value. A
-// decision never changes, so the coordinator's word or a follower's record is as good as the anchor's answer.
+// knownOutcome returns the outcome of a prepared transaction if this node knows it, and otherwise the
+// zero value. A decision never changes. So the outcome in a running Resolve, or the record in a local
+// follower of the anchor, is as good as an answer from the anchor's leader.
 func (l *leader) knownOutcome(p *prep) (o Outcome) {
 	l.g.m.mu.Lock()
 	r := l.resolving[p.txn]
@@ -416,9 +423,10 @@ func (l *leader) knownOutcome(p *prep) (o Outcome) {
 	return o
 }
 
-// push asks the anchor of a PREP for its fate. A transaction that is decided, as
-// far as it matters at ts, is resolved here. A validator uses StatusAt, which
-// nodes of earlier releases do not have.
+// push asks the anchor for the outcome of a prepared transaction. It resolves the transaction in this
+// group if it has aborted, or has committed at or below ts. It leaves any other transaction prepared,
+// because a reader at ts must not see its writes. Only a validator uses StatusAt, which nodes of
+// earlier releases do not have.
 func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validating bool) (err error) {
 	if p.isScheduled {
 		// The caller wants all commits that a client may know of. Those are below a new timestamp (B4).

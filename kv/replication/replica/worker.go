@@ -15,22 +15,24 @@ const (
 	turnBytes = 4 << 20
 )
 
-// worker drives the raft state machines of some groups, which it alone touches, so
-// that none needs a lock. In each turn it feeds what came in to all groups that
-// have something, and writes what they want logged as one batch: one fsync serves
-// all groups of the turn. It does not wait for the fsync: the syncer does, and
-// brings the groups the answers, which are input for a later turn.
+// worker drives the Raft state machines of some groups. Only one turn runs at a time, so they need no
+// locks. In each turn the worker feeds the groups their new input, and writes their log entries as one
+// batch, so that one fsync serves them all. It does not wait for the fsync. The syncer does, and then
+// posts the answers to the groups as input for a later turn.
 //
-// When it rests, whoever has something for one group takes the turn himself (driver.drive), and applies
-// what that has committed: a commit that is alone waits for fewer goroutines to wake up.
+// While the worker is idle, a goroutine with input for one group takes the turn itself (driver.drive),
+// and applies the brief entries that the turn has committed. A lone commit then waits for fewer
+// goroutines to wake up.
 type worker struct {
 	h      *Host
 	ready  chan *driver // each group at most once
 	syncer syncer
 	busy   chan struct{} // holds a token while somebody takes a turn
-	// failed: a turn has, and what groups wanted written then is lost. Who has the token writes it.
+	// failed means that a turn has failed, and that its writes are lost. Only the holder of the token
+	// writes it.
 	failed bool
-	// driven: who takes the turn calls applyBrief after it. Who has the token writes it.
+	// driven means that the goroutine that takes this turn calls applyBrief afterwards. Only the holder
+	// of the token writes it.
 	driven bool
 	// collected is the output of the current turn, and written the position after the worker's last
 	// batch. Both belong to the holder of the token.
@@ -74,8 +76,8 @@ func (w *worker) run(stop <-chan struct{}) {
 	}
 }
 
-// turn lets raft run in some groups and writes their logs. After a failure it does nothing: raft would
-// go on behind entries that are not there.
+// turn runs Raft in some groups and writes their logs. It does nothing after an earlier failure,
+// because Raft would append after entries that were never written.
 func (w *worker) turn(groups []*driver) (err error) {
 	if w.failed {
 		return nil
