@@ -64,8 +64,8 @@ func (tx *Transaction) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time
 		return t, 0, sqlerr.New(sqlerr.InvalidParameterValue, "AS OF SYSTEM TIME: cannot specify timestamp in the future (%s > %s)",
 			t.UTC().Format(time.RFC3339Nano), present.UTC().Format(time.RFC3339Nano)).At(ast.Start(asOf))
 	}
-	// What was committed within the millisecond is seen: its client may have asked for the
-	// time after that.
+	// The read includes the commits within that millisecond, because their client may have asked for the
+	// time afterwards.
 	if at, err = r.Engine.DB.TimestampAt(ctx, t, isRelative); err != nil {
 		return t, 0, r.Translate(err)
 	}
@@ -84,8 +84,8 @@ func (tx *Transaction) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time
 // timeOf returns the time that a timestamp of the oracle was taken at.
 func timeOf(ts schema.Timestamp) time.Time { return time.UnixMilli(int64(ts >> schema.LogicalBits)) }
 
-// systemTime evaluates the expression behind AS OF SYSTEM TIME: a time, an interval to add
-// to now, or follower_read_timestamp().
+// systemTime evaluates the expression of AS OF SYSTEM TIME. It is a time, an interval to add to now, or
+// follower_read_timestamp().
 func (tx *Transaction) systemTime(e ast.Expr, now time.Time) (_ time.Time, isRelative bool, _ error) {
 	if f, ok := e.(*ast.FuncCall); ok && len(f.Args) == 0 && slices.Equal(f.Name.Parts, []string{"follower_read_timestamp"}) {
 		return now.Add(-followerLag), true, nil

@@ -43,10 +43,12 @@ func (ps *Plans) Plan(st *Statement) (p *Plan, err error) {
 	return ps.planStatement(st)
 }
 
-// adoptSnapshot lets a new plan read the snapshot that was taken for its predecessor, if the catalog has
-// changed only elsewhere since the revision planned. Beside a steady stream of DDL, the statement would
-// otherwise wait for a snapshot without any change, perhaps for ever. A plan that is newer than its
-// snapshot is what REPEATABLE READ always has, so the reads check for the tables that this overlooks.
+// adoptSnapshot lets a new plan use the snapshot that was taken for its predecessor, if none of its
+// tables has changed since the revision planned. During a steady stream of DDL, the statement could
+// otherwise wait indefinitely for a snapshot without any change of the catalog.
+//
+// The plan is then newer than its snapshot, as is usual under REPEATABLE READ. The reads already check
+// for that case, so they catch any table that this function overlooks.
 func (ps *Plans) adoptSnapshot(p *Plan, planned int64) bool {
 	r := ps.runner
 	view := r.Tx.View()

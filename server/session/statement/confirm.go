@@ -90,7 +90,8 @@ func (cf *Confirmation) settle(err error, point *restartPoint) error {
 		r.connection.Rewind(d.mark)
 		cf.hasLostReplies = true
 	}
-	// A client that hears of a failure may repeat the transaction, so an unknown outcome has to stay one.
+	// A client that gets a failure may repeat the transaction, so an unknown outcome must be reported as
+	// unknown.
 	if errors.Is(err, txn.ErrUnknown) || err != nil && sqlerr.Code(r.Translate(err)) == sqlerr.TransactionResolutionUnknown {
 		return err
 	}

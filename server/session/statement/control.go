@@ -94,8 +94,8 @@ func (tx *Transaction) commitStatement(ctx context.Context, st *ast.Commit) (str
 	return "COMMIT", nil
 }
 
-// chainable checks that there is a block to end: a chain needs one, without it that
-// is a warning.
+// chainable checks that there is an explicit transaction to end. Without one, AND CHAIN is an error,
+// and a plain COMMIT or ROLLBACK only gets a warning.
 func (tx *Transaction) chainable(chain bool, command string) error {
 	switch {
 	case tx.status == Block, tx.status == Failed:

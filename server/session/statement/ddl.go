@@ -18,8 +18,8 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
-// EndTimeout bounds the removal of rows that no statement waits for; what it leaves is
-// removed at the next start.
+// EndTimeout bounds the removal of rows that no statement waits for. The node removes any remaining
+// rows at its next start.
 const EndTimeout = time.Minute
 
 // commentTag is the command tag of every kind of COMMENT ON.
@@ -43,8 +43,8 @@ func (tx *Transaction) RefreshCatalog(ctx context.Context) error {
 	return tx.runner.Translate(tx.catalog.Refresh(ctx))
 }
 
-// ready returns the plan of a statement over the catalog as it is now. The tables that it
-// changes are locked then, and stay so until the transaction ends.
+// ready returns the plan of a statement over the current catalog. It locks the tables whose definitions
+// the statement changes, until the transaction ends.
 func (ps *Plans) ready(ctx context.Context, st *Statement) (*Plan, error) {
 	r := ps.runner
 	if err := r.Tx.RefreshCatalog(ctx); err != nil {
@@ -110,7 +110,8 @@ func (tx *Transaction) lockForDDL(ctx context.Context, st *Statement, plan *Plan
 	name, hasName := r.nameToLock(st.AST, plan.Plan)
 	hasName = hasName && name != held.name
 	storages := slices.DeleteFunc(ChangedStorages(plan.Plan, tx.View()), func(id schema.TableID) bool { return held.storages[id] })
-	// DDL on the other table of a foreign key would judge the key by its old definition, and could leave orphans.
+	// DDL on the other table of a foreign key would use the key's old definition, and could leave
+	// orphans.
 	related := slices.DeleteFunc(r.storagesOfValidatedKeys(plan), func(id schema.TableID) bool { return held.related[id] })
 	objects := slices.DeleteFunc(r.objectLocks(plan.Plan), func(l objectLock) bool { return held.objects[l] })
 	// The plan needs no lock beyond those under which it was made, so nothing that it uses can have changed.
@@ -142,7 +143,7 @@ func (tx *Transaction) lockForDDL(ctx context.Context, st *Statement, plan *Plan
 				return err
 			}
 		}
-		// Writers can go on beside a new comment, because it leaves the table's version alone.
+		// A new comment need not block writers, because it leaves the table's version alone.
 		if plan.Tag == commentTag {
 			return t.LockTable(ctx, id, tablelock.ShareUpdateExclusive, true)
 		}
@@ -181,8 +182,8 @@ type definitions struct {
 	tag string
 }
 
-// Apply makes a change, and then checks what can be judged only by the resulting catalog. After an
-// error the caller's rollback undoes the change.
+// Apply makes a change of the catalog, and then runs the checks that need the resulting catalog. After
+// an error the caller's rollback undoes the change.
 func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Change, error) {
 	r := d.runner
 	before := r.Plans.Options(r.Tx.View(), nil, r.ValuesNow())
@@ -328,8 +329,8 @@ func (tx *Transaction) giveUp(c *catalog.Tx) {
 	r.RemoveStorages(gone)
 }
 
-// DetachedContext returns a context for what is done whether or not the client still waits: it lasts at most
-// so long, and ends with the coordinator.
+// DetachedContext returns a context for work that must go on even if the client has stopped waiting.
+// The context ends after limit, or with the coordinator.
 func (r *Runner) DetachedContext(limit time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(r.Engine.DB.Halted(), limit)
 }

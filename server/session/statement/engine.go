@@ -74,7 +74,8 @@ type Engine struct {
 	// StateMemory and PlanMemory are its budgets for what sessions keep between statements. They are
 	// separate, so that idle sessions cannot take the memory of running statements.
 	StateMemory, PlanMemory *op.Account
-	// Spool is where statements put what does not fit in memory; nil for nowhere.
+	// Spool takes the data of statements that does not fit in memory. It is nil if there is no such
+	// place.
 	Spool *spool.Dir
 	// Workers is how many goroutines one statement may use.
 	Workers int

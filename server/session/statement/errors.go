@@ -162,7 +162,8 @@ func (r *Runner) WithCause(ctx context.Context, err error) error {
 	return err
 }
 
-// circle says who waits for whom, each session being a process as in PostgreSQL.
+// circle describes a deadlock for the detail of its error. As in PostgreSQL, it calls each session a
+// process.
 func circle(e *replica.DeadlockError) string {
 	lines := make([]string, len(e.Circle)-1)
 	for i := range lines {
@@ -171,8 +172,8 @@ func circle(e *replica.DeadlockError) string {
 	return strings.Join(lines, "\n")
 }
 
-// Fail ends the transaction after an error and gives the error its final form:
-// the position in characters of text, and no values that the role may not read.
+// Fail fails the transaction after an error, and returns the error in the form that the client gets. It
+// converts the position to characters of text, and removes values that the role may not read.
 func (r *Runner) Fail(err error, text string) error {
 	defer r.failed() // which forgets the role and the grants of the transaction
 	r.countError(err)

@@ -215,7 +215,7 @@ func (e *Execution) Next() (b *vector.Batch, err error) {
 	return b, err
 }
 
-// Running reports whether a call of Next is at work, as it is when the plan calls a function.
+// Running reports whether a call of Next is in progress, as it is while the plan calls a function.
 func (e *Execution) Running() bool { return e.isRunning }
 
 // Ended reports whether the operators are closed.

@@ -35,7 +35,8 @@ type snapshotSource uint8
 const (
 	// newSnapshot is a new timestamp, or the one that the transaction keeps; see Txn.Statement.
 	newSnapshot snapshotSource = iota
-	// recentSnapshot lies below the commits that wait for the disk; see Txn.AutocommitStatement.
+	// recentSnapshot is a timestamp below the commits that wait for the disk; see
+	// Txn.AutocommitStatement.
 	recentSnapshot
 	// provisionalSnapshot needs no timestamp, and is confirmed later; see Txn.BeginProvisional.
 	provisionalSnapshot
@@ -54,7 +55,8 @@ const (
 type facts uint16
 
 const (
-	// alone means that the statement is the only one of its transaction, and can hear of conflicts at the commit.
+	// alone means that the statement is the only one of its transaction, so its conflicts may be reported
+	// at the commit.
 	alone facts = 1 << iota
 	// retried means that Retry runs the statement again in a new transaction after a conflict.
 	retried
@@ -126,7 +128,8 @@ func (r *Runner) txFacts() facts {
 		noShortcuts.when(r.Tx.alone && !off.Use(optimization.LateLocks)) | needsTimestamp.when(r.Tx.alone && !off.Use(optimization.RecentSnapshots))
 }
 
-// modeOf returns the mode of a plan in the running statement. known is what only the caller can tell.
+// modeOf returns the mode of a plan in the running statement. known has the facts that only the caller
+// knows.
 func (r *Runner) modeOf(p *Plan, known facts) mode {
 	f := known | r.txFacts() | runsToEnd.when(r.Tx.frame.delivery.runsToEnd(p)) |
 		hasRead.when(r.Tx.txn != nil && r.Tx.txn.Snapshot.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines) |
@@ -138,12 +141,12 @@ func (r *Runner) modeOf(p *Plan, known facts) mode {
 	return chooseMode(f)
 }
 
-// ExpectOnlyInserts promises that the running statement does nothing but insert, and that its caller does
-// not need to know which row has a duplicate key.
+// ExpectOnlyInserts declares that the running statement does nothing but insert, and that its caller
+// does not need to know which row has a duplicate key.
 func (r *Runner) ExpectOnlyInserts() { r.promise(onlyInserts) }
 
-// ExpectLastBatch promises that the running statement ends with the batch that it inserts next. It reports
-// whether a duplicate key of that batch may be left for the commit to find.
+// ExpectLastBatch declares that the running statement ends with the batch that it inserts next. It
+// reports whether a duplicate key of that batch may be left for the commit to find.
 func (r *Runner) ExpectLastBatch() bool { return r.promise(lastBatch) == txn.LastKeysAtCommit }
 
 func (r *Runner) promise(f facts) txn.KeyTiming {

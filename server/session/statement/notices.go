@@ -12,8 +12,8 @@ import (
 // noticesMax bounds the notices of one statement that wait to be sent.
 const noticesMax = 100
 
-// Notice remembers a notice until the statement completes or fails: one that is
-// run again must not repeat it. Planner and executor may both find out the same.
+// Notice holds a notice back until the statement completes or fails, because a restarted statement must
+// not send it twice. It drops duplicates, since the planner and the executor may raise the same notice.
 func (r *Runner) Notice(e *sqlerr.Error) {
 	same := func(n *sqlerr.Error) bool { return n.Code == e.Code && n.Message == e.Message }
 	if len(r.notices) < noticesMax && !slices.ContainsFunc(r.notices, same) {

@@ -17,7 +17,8 @@ const (
 	idleMost = 64
 	// idleText is how many bytes of text their expressions and the parameters may have had.
 	idleText = 64 << 10
-	// idlePlan bounds the plan behind kept operators, unless the plan is charged to the session.
+	// idlePlan bounds the size of a plan whose operators are kept, unless the plan is charged to the
+	// session.
 	idlePlan = 256 << 10
 )
 
@@ -96,8 +97,9 @@ func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	return env
 }
 
-// mayKeep reports whether the operators have met little text in a run: they hold some of it until the next. A
-// function may pass a long variable in a loop, so its operators are kept until the client's statement ends.
+// mayKeep reports whether the operators of a run may be kept for the next. They retain some of the
+// run's strings, so those must be short. But a function may pass a long variable in a loop, so its
+// operators are kept until the client's statement ends.
 func (ps *Plans) mayKeep(q *op.Context) bool {
 	n := q.Text.Used()
 	for i := range q.Params {

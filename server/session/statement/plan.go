@@ -29,8 +29,8 @@ import (
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// Plans is the part of a Runner that finds or makes the plan of a statement. It owns what the session keeps to spare
-// the planner and the executor: plans, templates, texts and closed operators.
+// Plans is the part of a Runner that finds or makes the plan of a statement. It owns the session's
+// caches of plans, templates, statement texts and closed operators.
 type Plans struct {
 	runner *Runner
 	// fingerprint stands for the session's settings in the keys of shared plans.
@@ -267,8 +267,8 @@ func sameField(a, b physical.Field) bool {
 	return a.Name == b.Name && a.Type.OID() == b.Type.OID() && a.Type.Mod == b.Type.Mod
 }
 
-// reading returns the settings by which the literals of a prepared statement are read: they mean what they did when it was
-// first planned, but for those of DDL.
+// reading returns the settings with which the literals of a prepared statement are parsed. The literals
+// keep the meaning that they had when the statement was first planned, except in DDL.
 func (st *Statement) reading(now *value.Settings) *value.Settings {
 	if st.LastPlan == nil || st.at.IsZero() || st.LastPlan.DDL {
 		st.literals = now
@@ -423,7 +423,7 @@ func (ps *Plans) planCall(c *ddl.Call) (*Plan, error) {
 }
 
 // PlanCopyFrom returns the plan of a COPY FROM, which cannot restart once the client has sent its rows.
-// It therefore waits for those who change the table, and keeps others from changing it.
+// It therefore locks the table first. That waits for running DDL on the table, and blocks later DDL.
 func (ps *Plans) PlanCopyFrom(ctx context.Context, st *Statement) (*Plan, error) {
 	r := ps.runner
 	r.Tx.ran++

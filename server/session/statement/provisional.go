@@ -19,7 +19,7 @@ import (
 type Delivery uint8
 
 const (
-	// AnyDelivery promises nothing.
+	// AnyDelivery guarantees nothing about how the sink reads the rows.
 	AnyDelivery Delivery = iota
 	// PartialDelivery may stop before the last row. A statement without rows is run to its end, and is
 	// reported only after its commit.
@@ -28,7 +28,7 @@ const (
 	WholeDelivery
 )
 
-// runsToEnd reports whether the sink promises to read all rows of a plan.
+// runsToEnd reports whether the sink is certain to read all rows of a plan.
 func (d Delivery) runsToEnd(p *Plan) bool {
 	return d == WholeDelivery || d == PartialDelivery && p.Fields == nil
 }

@@ -43,7 +43,8 @@ func (ps *Plans) RecallText(text string) *Statement {
 	return nil
 }
 
-// NoteText is told of an unnamed statement that has just been parsed, and has neither parameter types nor a plan yet.
+// NoteText records the text of an unnamed statement, and keeps the statement if that text has come
+// before. The statement must be freshly parsed, without parameter types or a plan.
 func (ps *Plans) NoteText(st *Statement) {
 	if !st.IsWholeText || !isQueryOrWrite(st.AST) || len(st.Text) > maxSharedText || !ps.runner.Vars.Values().Off.Allows(optimization.SharedPlans) {
 		return

@@ -17,14 +17,15 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
-// Identity is the part of a Runner that knows who the session is. It owns the session's roles and their rights, and
-// decides by them which settings may change and which schemas are searched.
+// Identity is the part of a Runner that owns the session's roles and their privileges. These determine
+// which settings may change and which schemas are searched.
 type Identity struct {
 	runner *Runner
 	user   string    // the role that logged in
 	rights Authority // as far as they still hold
-	// assumed are the roles that the session has been, by name: one of the same name
-	// that is made later is another. It grows with the roles that SET ROLE names.
+	// assumed has the IDs of the roles that the session has assumed, by name. A role that is created
+	// later with the same name thus counts as a different role. The map grows with each role that SET
+	// ROLE names.
 	assumed map[string]schema.ObjectID
 	// hidesTemporary keeps the temporary namespace off the search path; see CallAsViewOwner.
 	hidesTemporary bool
@@ -36,7 +37,7 @@ type Identity struct {
 type Authority struct {
 	View *catalog.View
 	key  lookupKey
-	// session and current are the roles behind SESSION_USER and CURRENT_USER.
+	// session and Current are the roles of SESSION_USER and CURRENT_USER.
 	session, Current *schema.Object
 	IsSuperuser      bool
 	path             []string // of configuredPath; nil before it was asked for
@@ -141,8 +142,8 @@ func (who *Identity) assume(scope settings.Scope, name, role string) error {
 	return errors.Join(r.Vars.Set(scope, name, role), r.Vars.Set(scope, "role", "none"))
 }
 
-// Authorize checks that the current role may do what a plan does, and the owners of
-// its views what the views do.
+// Authorize checks that the current role has the privileges that a plan needs. For the accesses inside
+// a view, it checks the view's owner instead.
 func (who *Identity) Authorize(plan *planner.Prepared) error {
 	a, err := who.Authority()
 	if err != nil {
@@ -151,9 +152,8 @@ func (who *Identity) Authorize(plan *planner.Prepared) error {
 	return privilege.Check(a.View, a.Current.ID, plan.Access)
 }
 
-// configuredPath returns the schemas in which unqualified names are looked for: those of
-// search_path, "$user" being the current role's, that the role may use. The caller must
-// not change the slice.
+// configuredPath returns the schemas of search_path that the current role may use. "$user" stands for
+// the schema with that role's name. The caller must not change the slice.
 func (who *Identity) configuredPath() []string {
 	a, err := who.Authority()
 	if err != nil {
@@ -180,8 +180,8 @@ func (who *Identity) configuredPath() []string {
 	return kept
 }
 
-// SearchPath is the list of namespaces for unqualified names: the search path, with the
-// temporary namespace first unless it stands elsewhere. The caller must not change it.
+// SearchPath returns the namespaces in which unqualified names are looked up. The temporary namespace
+// comes first, unless search_path puts it elsewhere. The caller must not change the slice.
 func (who *Identity) SearchPath() []string {
 	r := who.runner
 	path := who.configuredPath()

@@ -34,7 +34,8 @@ type Request struct {
 	Plan *Plan
 	// KeepsSnapshot makes the statement read at the snapshot of its caller, as in a STABLE function.
 	KeepsSnapshot bool
-	// Params are those that the sink will open the plan with. A sink that makes a promise in Delivery sets them.
+	// Params are the parameters with which the sink will open the plan. A sink must set them unless its
+	// Delivery is AnyDelivery.
 	Params []vector.Datum
 }
 

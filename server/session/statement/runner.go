@@ -87,7 +87,7 @@ type Runner struct {
 	// several says that the running statement is one of several in a query string or a function. They
 	// make what PostgreSQL calls an implicit transaction block.
 	several bool
-	// running is the context of the message or statement at work: reading and planning end with it.
+	// running is the context of the current message or statement. Reading and planning stop when it ends.
 	running context.Context
 	// halted is closed when the coordinator gives up its work; see txn.DB.Halt.
 	halted <-chan struct{}
@@ -122,8 +122,8 @@ type Host interface {
 	// ClosePortalsSince closes the portals that end with the transaction, except those that were opened
 	// before one of its statements.
 	ClosePortalsSince(number int)
-	// DeclaredCursors returns how many cursors the session has declared so far, and CloseDeclaredAfter
-	// closes those that came after so many.
+	// DeclaredCursors returns how many cursors the session has declared so far. CloseDeclaredAfter takes
+	// such a count, and closes the cursors that were declared later.
 	DeclaredCursors() int
 	CloseDeclaredAfter(count int)
 }
@@ -263,7 +263,8 @@ func (r *Runner) active(text string) time.Time {
 	return now
 }
 
-// holds tells others what the running statement's memory is.
+// holds publishes the memory account of the running statement in the session's state, which other
+// sessions can read.
 func (r *Runner) holds(memory *op.Account) {
 	st := r.Backend.State()
 	st.Memory = memory

@@ -230,7 +230,7 @@ func (who *Identity) zoneInterval(e *ast.Cast) (string, error) {
 	return strconv.FormatFloat(float64(v.Micros)/3.6e9, 'g', -1, 64), nil
 }
 
-// Settings is syscat.Session's: all parameters but placeholders.
+// Settings implements syscat.Session. It returns all parameters except placeholders.
 func (who *Identity) Settings() []syscat.Setting {
 	r := who.runner
 	who.configuring.Lock()

@@ -31,7 +31,8 @@ type pendingDrop struct {
 	table *schema.Table
 	// from and before are in µs as the time column counts them.
 	from, before int64
-	// deleted: the transaction has deleted the rows. kept: the slices may have new rows.
+	// deleted means that the transaction has deleted the rows. kept means that the slices stay, because
+	// they may have new rows.
 	deleted, kept bool
 	// deletedBy is the number of the client's statement during which the rows were deleted.
 	deletedBy int

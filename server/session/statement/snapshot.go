@@ -75,8 +75,9 @@ func (tx *Transaction) listedNumber() uint64 {
 	return 0
 }
 
-// forgetIdleWriter follows each statement of the client. If the transaction has still neither written nor
-// taken a value of a sequence, it must not hold xmin back: a worker may stay in it for long after an empty poll.
+// forgetIdleWriter runs after each statement of the client. It releases the transaction's placeholder
+// if the transaction has neither written nor taken a value of a sequence. A worker may stay in such a
+// transaction for long after an empty poll, and must not hold xmin back.
 func (tx *Transaction) forgetIdleWriter() {
 	// An autocommit statement ends its transaction anyway. DDL counts as a write.
 	if tx.alone || tx.usesSequence || tx.catalog != nil && !tx.catalog.Idle() || tx.txn == nil || tx.txn.HasWrites() {
@@ -170,8 +171,8 @@ func (tx *Transaction) ReleaseSnapshot() {
 	}
 }
 
-// ExportSnapshot exports the snapshot of a transaction. Its importers judge by expiry whether a row has expired,
-// however late they begin. That time is the last part of the name.
+// ExportSnapshot exports the snapshot of a transaction. Its importers use the time expiry to decide
+// whether a row has expired, however late they begin. That time is the last part of the name.
 func (e *Engine) ExportSnapshot(t *txn.Txn, expiry time.Time) (string, error) {
 	name, err := t.Snapshot.Export()
 	if err == nil {

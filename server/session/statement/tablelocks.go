@@ -100,8 +100,9 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 			}
 		}
 	}
-	// The commit of a purge waits for the table's other writers, so two at once would wait for each other.
-	// A consumer, which locks its rows and has them returned, runs beside others and is rarely a purge.
+	// The commit of a purge waits for the table's other writers, so two concurrent purges would wait for
+	// each other. A consumer locks its rows and has them returned. It must run concurrently with others,
+	// and is rarely a purge.
 	isConsumer := len(p.Fields) > 0 && p.Locks != ""
 	for id, how := range p.Deletes {
 		if t := r.Tx.View().TableByID(id); t != nil && how.Choice == bound.ByAge && !isConsumer && !r.bypass().Deletes {
@@ -126,8 +127,9 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 	return err
 }
 
-// changeMode returns the mode in which DDL locks the tables that it changes. The statements that PostgreSQL runs beside
-// FOR UPDATE do so here too. Otherwise all writers would queue behind them for as long as a worker holds its job.
+// changeMode returns the mode in which DDL locks the tables that it changes. A statement that does not
+// conflict with FOR UPDATE in PostgreSQL does not conflict with it here either. Otherwise all writers
+// would queue behind that statement for as long as a worker holds its job.
 func changeMode(stmt ast.Stmt) tablelock.Mode {
 	switch stmt := stmt.(type) {
 	case *ast.CreateTrigger, *ast.CreateIndex, *ast.Grant, *ast.Statistics:

@@ -81,7 +81,7 @@ func (tmp *Temporary) noteMade(m *bound.MadeTemporary) {
 	}
 }
 
-// afterCommit does what temporary tables have been told to do at a commit.
+// afterCommit runs the ON COMMIT actions of the session's temporary tables.
 func (tmp *Temporary) afterCommit(ctx context.Context) error {
 	r := tmp.runner
 	var drop []schema.ObjectID
@@ -160,8 +160,8 @@ func (tmp *Temporary) Discard(ctx context.Context) error {
 // Namespace returns the name of the session's temporary namespace, which need not exist.
 func (tmp *Temporary) Namespace() string { return tmp.namespace }
 
-// close is discardAll at the end of the session; what it cannot drop
-// goes at the next start of the node.
+// close runs discardAll at the end of the session. The node drops any remaining tables at its next
+// start.
 func (tmp *Temporary) close() {
 	ctx, cancel := tmp.runner.DetachedContext(temporaryTimeout)
 	defer cancel()

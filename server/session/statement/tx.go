@@ -83,18 +83,19 @@ type txState struct {
 	expiry time.Time
 	// isAudited says that the audit trail shows statements of it as successful.
 	isAudited bool
-	// statements counts what was executed in it, ran what read or wrote data.
+	// statements counts the statements of the transaction, and ran counts those that read or wrote data.
 	statements, ran int
-	// wrote: one of them changed rows.
+	// wrote means that one of them has changed rows.
 	wrote bool
-	// alone: it has one statement, which may lock what it changes when it commits.
+	// alone means that the transaction has a single statement, whose writes may stay unlocked until the
+	// commit.
 	alone bool
 	// hasLateWrites means that it has written like that, even if the check of a foreign key has ended alone since.
 	hasLateWrites bool
 	// again means that the transaction is retried after a conflict.
 	again bool
-	// behind: a plan wanted an index that is newer than the snapshot; statements are
-	// planned without such from then on.
+	// behind means that a plan has wanted an index that is newer than the snapshot. Later plans do
+	// without such indexes.
 	behind bool
 	first  firstCatalog
 	// isolation and readOnly start as the session's defaults. A later change of the defaults
@@ -175,8 +176,8 @@ func (t *txState) now() time.Time {
 	return t.start
 }
 
-// statementTime is what statement_timestamp() gives: the start of the transaction, as long as the
-// client has sent nothing since.
+// statementTime returns the value of statement_timestamp(). It equals the start of the transaction as
+// long as the client has sent nothing since.
 func (tx *Transaction) statementTime() time.Time {
 	r := tx.runner
 	if tx.status == Implicit && (tx.statements == 1 || r.several) {
@@ -266,9 +267,9 @@ func (tx *Transaction) TxnAtSnapshot(ctx context.Context) (*txn.Txn, error) {
 	return t, tx.nextStatement(ctx, t)
 }
 
-// take takes the snapshot of the next statement and reports whether its plan still
-// holds: rows that have been committed with a change of the catalog are not to be read
-// without it.
+// take takes the snapshot of the next statement, and reports whether the plan p is still current. An
+// outdated plan must not run, because it could read rows that were committed together with a change of
+// the catalog.
 func (tx *Transaction) take(ctx context.Context, p *Plan) (bool, error) {
 	err := tx.takeSnapshot(ctx, p)
 	view := tx.runner.Engine.Catalog.View()
@@ -331,7 +332,7 @@ func (tx *Transaction) EndImplicit(ctx context.Context, failed bool) (err error)
 	return err
 }
 
-// Commit commits what is open; after an error it is rolled back.
+// Commit commits the open transaction, if there is one. If that fails, it rolls the transaction back.
 func (tx *Transaction) Commit(ctx context.Context) error {
 	r := tx.runner
 	err := tx.triggers.FireDeferred(ctx, true) // first, because their functions may change the state
@@ -516,7 +517,7 @@ func (tx *Transaction) commitAndNotify(ctx context.Context, t *txn.Txn, c *catal
 	}
 	return tx.runner.Notifications.Commit(ctx, func() (ambiguous bool, err error) {
 		err = commit()
-		// After these errors the rows may be committed all the same.
+		// After these errors the rows may still have been committed.
 		return errors.Is(err, txn.ErrUnknown) || errors.Is(err, replica.ErrUnknown) || errors.Is(err, etcd.ErrUncertain), err
 	})
 }

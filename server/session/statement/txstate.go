@@ -76,8 +76,8 @@ func (tx *Transaction) AfterNextCatalogCommit(f func()) { tx.afterCatalogCommit 
 // LockEagerly makes the transaction lock rows as it writes them, even in autocommit.
 func (tx *Transaction) LockEagerly() { tx.alone, tx.txn.Early = false, true }
 
-// CommitLate tells an autocommit statement that its rows or its plan's output are sent before the
-// commit. That is too late to hear of conflicts, so the statement locks rows as it writes them.
+// CommitLate notes that the output of an autocommit statement is sent before its commit. A conflict at
+// the commit could then no longer restart the statement, so it locks rows as it writes them.
 func (tx *Transaction) CommitLate() { tx.alone, tx.again = false, false }
 
 // AuditRollback makes the audit trail record it if the open transaction, if there is one, is rolled back.

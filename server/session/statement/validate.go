@@ -20,7 +20,8 @@ import (
 //
 // In a transaction block, the statement only keeps other DDL away, and the commit waits for the writers.
 
-// validationTries is how often the rows are read beside writers, if DDL keeps changing the tables.
+// validationTries is how often the rows are validated concurrently with writers, if DDL keeps changing
+// the tables.
 const validationTries = 3
 
 // onlyValidates reports whether a statement is an ALTER TABLE that does nothing but validate constraints.

@@ -20,9 +20,10 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// A worker is a Runner that runs the statements of other nodes' sessions, their origins. It serves all sessions with one
-// identity: the same database, roles and settings, apart from labels. It keeps nothing of a statement but plans. What the statement needs
-// or leaves travels with it, or else it ends with txn.ErrNeedsOrigin, and its origin runs it.
+// A worker is a Runner that runs the statements of sessions on other nodes, which are called their
+// origins. It serves all sessions that have the same database, roles and settings, apart from labels.
+// It keeps only plans between statements. Any other state that a statement needs or changes must travel
+// with it. If that is impossible, the statement ends with txn.ErrNeedsOrigin, and its origin runs it.
 
 // Worker is the part of a Runner that stands for an origin. It owns the state of the present visit, and is idle
 // in a client's own session.
