@@ -103,7 +103,7 @@ func (a *Advisory) unlock(send func(context.Context) error) error {
 	return txnerr.FromGroup(err)
 }
 
-// request asks for, or gives back, the lock of a key.
+// request returns the request that locks or unlocks an advisory lock.
 func (a *Advisory) request(l advisoryLock) *replica.LockRequest {
 	name := binary.BigEndian.AppendUint64([]byte{0}, uint64(l.key.N))
 	if l.key.Pair {
@@ -208,7 +208,7 @@ func (a *Advisory) set(l advisoryLock, n int) error {
 	return a.unlock(func(ctx context.Context) error { return a.group().UnlockKeys(ctx, a.request(l)) })
 }
 
-// UnlockAll gives back all locks of the session, but those of its transaction.
+// UnlockAll releases all session-level locks. The locks of the transaction stay.
 func (a *Advisory) UnlockAll() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -50,8 +50,8 @@ type Oracle interface {
 	Before(ctx context.Context, moment schema.Timestamp) (schema.Timestamp, error)
 }
 
-// Options says what a DB stands on, all of which outlives it. Host, Oracle, Cluster,
-// Table, Data, Node and Epoch are required.
+// Options has the dependencies and the settings of a DB. The dependencies must outlive the DB. Host,
+// Oracle, Cluster, Table, Data, Node and Epoch are required.
 type Options struct {
 	Host    *replica.Host
 	Oracle  Oracle
@@ -123,16 +123,17 @@ type Options struct {
 	// none. end releases that function's resources. Dropping slices of a merged shard needs it. Default:
 	// no table has such expressions.
 	Derive func(context.Context, *schema.Table) (derive Derive, end func(), err error)
-	// lookupRows is how many rows are read within a batch in the time that one takes to be
-	// looked up by its key. Default 50; tests look up all.
+	// lookupRows is the cost of looking a row up by its key, counted in rows that a batch reads in the
+	// same time. Default 50. Tests set it so that all rows are looked up.
 	lookupRows int64
 	// Doubt is called when CommitWith cannot tell whether its change was stored. The transaction stays
 	// prepared. The caller must replace this DB with a new one, whose FinishDecisions resolves the
 	// transaction. Default: ignored.
 	Doubt func()
-	// packRows is from how many rows for one shard on Insert makes a part of them. Default 16:
-	// to make and apply such a part costs about as much as their versions, and it is smaller
-	// (BenchmarkLoad); scans read it as fast from about 64 rows on. Below 0 there are no parts.
+	// packRows is the least number of rows for one shard that Insert packs into a part. Default 16, at
+	// which a part costs about as much to make and apply as its rows' versions, and is smaller
+	// (BenchmarkLoad). Scans read a part as fast as versions from about 64 rows on. A negative value
+	// turns parts off.
 	packRows int
 	// hotWrites is seal.Options.HotWrites. Default 2048.
 	hotWrites int
@@ -297,7 +298,7 @@ type DB struct {
 	isInDoubt atomic.Bool
 }
 
-// New returns a DB. The caller closes it before what it stands on.
+// New returns a DB. The caller must close it before it closes the dependencies in o.
 func New(o Options) (*DB, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err

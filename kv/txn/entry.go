@@ -230,8 +230,8 @@ func (w *table) entryHome(ctx context.Context, x *indexkey.Index, at layout.Plac
 	return h, w.resolve(ctx, []*target{h})
 }
 
-// entryTaken is the error for a row of a batch whose keys are another's; others says
-// that it is not one of the transaction's own.
+// entryTaken returns the error for a row of a batch whose unique key another row has. others says that
+// the other row is not one of this transaction's.
 func (w *table) entryTaken(x *indexkey.Index, cols []*vector.Vector, row int, others bool) error {
 	var ds []vector.Datum
 	for _, k := range x.Fields {

@@ -10,8 +10,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// What a transaction may end with. Unless said otherwise the transaction is still
-// open and its caller rolls it back.
+// The errors of a transaction. Unless an error's comment says otherwise, the transaction is still open,
+// and the caller must roll it back.
 var (
 	// ErrConflict is what a ConflictError unwraps to (SQLSTATE 40001). After Commit
 	// returned it the transaction is rolled back.

@@ -63,7 +63,7 @@ type Job struct {
 	IsLikelyRead bool
 }
 
-// commitName is what it takes to ask for the outcome of a commit, or to prevent it.
+// commitName identifies a commit, so that the origin can ask for its outcome or prevent it.
 type commitName struct {
 	txn     replica.TxnID
 	anchor  schema.GroupID

@@ -233,8 +233,8 @@ func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ sc
 	return name.attempt, err
 }
 
-// LeaveToOrigin follows SetReply for a transaction that commits no rows here. It has the origin confirm what that
-// can, which saves a round trip. t and r may be nil.
+// LeaveToOrigin follows SetReply for a transaction that commits no rows here. It leaves to the origin
+// those confirmations that the origin can make, which saves a round trip. t and r may be nil.
 func (g *Guest) LeaveToOrigin(ctx context.Context, t *Txn, r *Reliance) error {
 	if t != nil && t.IsProvisional() {
 		if p := t.provisional; r == nil && !p.isBlind {

@@ -224,8 +224,8 @@ func (x *wantedKey) await(ctx context.Context, t *Txn) error {
 	return errors.Join(k.add(ctx, x.list, x.shard, mvcc.Retract, x.index, x.key), k.flush(ctx))
 }
 
-// appendStoredEntry appends the key in the store, without a version, of the entry that loaded row r has in
-// index i; w.entries.value is its value then.
+// appendStoredEntry appends the store key, without a version, of loaded row r's entry in index i. It
+// leaves the entry's value in w.entries.value.
 func (w *table) appendStoredEntry(dst []byte, i int, r uint16, at *located, ids []uint64) []byte {
 	x := &w.entries.list[i]
 	group, in := at.list.Group.ID(), at.shard

@@ -75,8 +75,8 @@ func (ln *Loans) lend(w *wire.Writer, mayLock bool) *loan {
 	return l
 }
 
-// takeBack ends a loan with what Guest.giveBack has encoded. It returns ErrNotForwarded if the statement
-// does not count after all.
+// takeBack ends a loan with the state that Guest.giveBack has encoded. It returns ErrNotForwarded if
+// the statement's work has to be discarded.
 func (l *loan) takeBack(ctx context.Context, r *wire.Reader, isConfirmed bool) error {
 	t := l.t
 	isKept, hasAdvisory := r.Bool(), r.Bool()
@@ -152,7 +152,8 @@ func (l *loan) abandon() error {
 	return ErrNotForwarded
 }
 
-// rename gives up the locks of the transaction, and any that are still being taken. Their leader finds their owner gone.
+// rename gives the advisory locks a new owner ID, and so abandons the transaction's locks, including
+// those still being taken. Their leader releases them when it finds that the old owner has ended.
 func (a *Advisory) rename() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

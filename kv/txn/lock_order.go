@@ -52,7 +52,8 @@ type statementLocks struct {
 	room *roomAhead
 }
 
-// beginStatement tells the locks of a new statement from those of the earlier ones.
+// beginStatement starts a new lock level, which separates the locks of a new statement from earlier
+// ones.
 func (rl *RowLocks) beginStatement() {
 	// A restart is the same statement, and keeps its level and what it has spent.
 	if s := &rl.statement; s.isRestarting {
@@ -85,8 +86,9 @@ func (rl *RowLocks) restart() {
 	}
 }
 
-// MayLockOutOfOrder reports whether the statement may take its next locks in any order, where that is faster.
-// If it then has to wait, it gives its locks back and restarts, and the answer is no.
+// MayLockOutOfOrder reports whether the statement may take its next locks in any order, where that is
+// faster. If the statement then has to wait, it releases its locks and restarts. After that restart,
+// MayLockOutOfOrder returns false.
 func (t *Txn) MayLockOutOfOrder() bool {
 	s := &t.RowLocks.statement
 	s.isOutOfOrder = s.isOutOfOrder || t.Early && !s.hasRetreated

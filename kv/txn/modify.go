@@ -217,7 +217,8 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 	if err != nil {
 		return t.fail(err)
 	}
-	// Commit could not tell that another key of a unique index, to which rows may refer, needs more than any other change.
+	// A change of a unique key that other rows may refer to needs a stronger lock than other changes.
+	// Commit cannot recognize such a change, so the row is locked now.
 	referred := (t.CallerRetries || tbl.MayBeReferenced()) && slices.ContainsFunc(w.entries.list, func(x indexkey.Index) bool { return x.Referable() })
 	locked := t.Early || referred && strength == replica.Update
 	if locked {

@@ -178,7 +178,8 @@ func (n *nesting) noteChanges(locators *vector.Vector, rows []uint16, deleting b
 	return nil
 }
 
-// Nest is Begin for an inner statement. The returned function gives Undo back to the outer one.
+// Nest is Begin for an inner statement. After the returned function is called, Undo applies to the
+// outer statement again.
 func (a *Advisory) Nest() (resume func()) {
 	a.mu.Lock()
 	outer, holdsBack := a.before, a.floor != nil

@@ -337,9 +337,10 @@ func (p *provisional) confirmTerm(ctx context.Context) error {
 	return err
 }
 
-// ConfirmFailure returns what to report of a statement that has failed with err before its commit. That
-// is err if the statement was not provisional or can be confirmed, because outdated rows or privileges
-// could have caused it. The transaction must be rolled back afterwards.
+// ConfirmFailure returns the error to report for a statement that has failed with err before its
+// commit. Outdated rows or privileges could have caused err, so a provisional statement returns it only
+// if it can be confirmed. Any other statement returns err. The transaction must be rolled back
+// afterwards.
 func (t *Txn) ConfirmFailure(ctx context.Context, err error) error {
 	if t.provisional == nil || t.done {
 		return err
@@ -382,7 +383,7 @@ func (p *provisional) beforeCommit(ctx context.Context, parts []participant, one
 	return p.t.Confirm(ctx)
 }
 
-// amend adds to a commit what makes it the statement's confirmation.
+// amend adds the checks to a commit request that make it the statement's confirmation.
 func (p *provisional) amend(r *replica.CommitRequest) {
 	if p == nil || p.isConfirmed {
 		return

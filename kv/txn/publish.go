@@ -84,7 +84,8 @@ func (db *DB) liftAboveAllSnapshots(ctx context.Context) error {
 	return err
 }
 
-// doubt gives this coordinator up, because only its death can settle the transaction.
+// doubt reports that this coordinator must be replaced, because the transaction can be resolved only
+// after its death.
 func (cm *Committer) doubt(err error) error {
 	cm.txn.db.isInDoubt.Store(true)
 	cm.txn.db.opts.Doubt()
@@ -189,8 +190,8 @@ func (db *DB) closeDecision(ctx context.Context, key string, since, committed sc
 	return err
 }
 
-// decide tells the anchor of a transaction that it is committed, until that is done, ctx
-// ends or the node does.
+// decide records a transaction's commit at its anchor. It retries until it succeeds, the answer is
+// final, or ctx ends.
 func decide(ctx context.Context, txn replica.TxnID, anchor *route.Group) (replica.Outcome, error) {
 	for {
 		o, err := anchor.Decide(ctx, txn, 0, true)

@@ -57,7 +57,7 @@ func (r *readers) leave(t *Txn) {
 	delete(r.open, t)
 }
 
-// pin makes p hold what t holds now, until leave.
+// pin gives p the same hold on old versions that t has now. The hold lasts until leave is called for p.
 func (r *readers) pin(p, t *Txn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

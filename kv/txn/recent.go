@@ -29,7 +29,7 @@ func (t *Txn) AutocommitStatement(ctx context.Context, definitions int64) error 
 	return nil
 }
 
-// lower moves what t holds back to a timestamp, as far as is safe, and returns where it ends up.
+// lower moves t's hold back towards the timestamp to, as far as that is safe, and returns the new hold.
 func (r *readers) lower(t *Txn, to schema.Timestamp, definitions int64) schema.Timestamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()

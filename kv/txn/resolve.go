@@ -116,7 +116,7 @@ func (r *resolver) run(j resolution) {
 	}
 }
 
-// release tells groups that a transaction is given up which was never prepared.
+// release makes groups drop what they hold for an abandoned transaction that was never prepared.
 func (db *DB) release(ctx context.Context, txn replica.TxnID, groups []*route.Group) error {
 	if len(groups) == 0 {
 		return nil

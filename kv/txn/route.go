@@ -46,8 +46,8 @@ type run struct {
 // target is where rows of one place are inserted.
 type target struct {
 	layout.Place
-	// shard is the last sequence of the place, list its group's; resolved says that
-	// they are known.
+	// shard is the place's shard with the highest overflow number, and list is the buffer of its group.
+	// resolved says that both are known.
 	shard    schema.Shard
 	list     *writebuf.Buffer
 	home     *writebuf.Buffer // of sequence 0, which has the entries of unique indexes

@@ -18,8 +18,9 @@ import (
 // row limit.
 const statementsPerShard = 1000
 
-// leavesRoomToCommit reports whether n more rows of a target go without a reservation. That suits a small
-// statement that is run again after a conflict. The second run has Early, and reserves.
+// leavesRoomToCommit reports whether n more rows of a target can skip their reservation. That suits a
+// small statement that is run again after a conflict. The second run has Early, and makes the
+// reservation.
 func (w *table) leavesRoomToCommit(tg *target, n int) bool {
 	// A reservation costs no round trip at a local leader, and a shard that is full would refuse the commit.
 	if tg.overflowed || tg.shard.State == schema.ShardFull || tg.list.Group.Local() != nil {

@@ -117,7 +117,8 @@ func (sn *Snapshot) Newest(f func() error) error {
 	}
 	readTS, present := sn.readTS, sn.present
 	t.isolation = ReadCommitted
-	// The barriers were passed for the newer timestamps, so they go when the old one returns.
+	// The barriers were passed for the newer timestamps, so they are forgotten when the old one is
+	// restored.
 	defer func() {
 		t.isolation, sn.readTS, sn.present = RepeatableRead, readTS, present
 		clear(sn.barriers)

@@ -19,7 +19,7 @@ type applyQueue struct {
 	msgs   []*pb.Message
 	spare  []*pb.Message // for msgs
 	calls  []func()      // to be called between two entries: a few
-	taken  bool          // somebody applies what he has taken
+	taken  bool          // a goroutine is applying messages that it has taken
 	closed bool
 }
 
@@ -46,8 +46,8 @@ func (q *applyQueue) add(m *pb.Message) {
 	q.msgs = append(q.msgs, m)
 }
 
-// pop waits for messages or calls and takes them, until release; ok is false when the queue was
-// closed.
+// pop waits for messages or calls, and takes them. The caller applies them and then calls release. ok
+// is false if the queue is closed.
 func (q *applyQueue) pop() (msgs []*pb.Message, calls []func(), ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -147,7 +147,7 @@ func (g *Group) runApply() {
 // need not wait for the applier to wake up.
 func (g *Group) applyBrief(maxBytes int) {
 	if msgs := g.applyq.takeBrief(maxBytes); msgs != nil {
-		g.applyAll(msgs, g.driver.in.leave) // raft has time to hear of it: it has handed out all that it has
+		g.applyAll(msgs, g.driver.in.leave) // the answer can wait, because Raft has no further entries to hand out
 	}
 }
 

@@ -120,10 +120,11 @@ func (h *Host) waits() map[*rowlock.Waiter]*wait {
 	return all
 }
 
-// Waits returns whom each session waits for that waits for a lock in the groups of this
-// node; all of it holds at one moment.
+// Waits returns, for each session that waits for a lock in the groups of this node, the sessions that
+// it waits for. All the returned waits have existed at the same moment.
 func (h *Host) Waits() map[SessionID][]SessionID {
-	// What is there in two looks, one after the other, is there between them.
+	// The groups are read one after the other. A wait that two consecutive passes both find existed
+	// between them.
 	first, second := h.blockers(), h.blockers()
 	for s, all := range second {
 		second[s] = slices.DeleteFunc(all, func(b SessionID) bool { return !slices.Contains(first[s], b) })
@@ -206,7 +207,7 @@ func circleOf(all map[*rowlock.Waiter]*wait, w *rowlock.Waiter, lines bool) []*w
 	return path
 }
 
-// stands reports whether x still waits, and still for what next delays.
+// stands reports whether x is still waiting, and is still blocked by next.
 func (x *wait) stands(next *wait) bool {
 	mu := &x.l.g.m.mu
 	mu.Lock()

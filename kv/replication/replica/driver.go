@@ -43,8 +43,8 @@ type driver struct {
 	// Raft has requested since it accepted it. They wait until the applier has installed the snapshot.
 	incoming *incoming
 	held     []*pb.Message
-	// hard is newer than what the log has by the commit index alone, nil if it is not. Raft can do without that, so
-	// it goes with the next entries.
+	// hard is a state that differs from the one in the log only by its commit index, or nil. Raft does
+	// not need that index to be durable, so it is written with the next entries.
 	hard    *pb.HardState
 	offered []*incoming // snapshots that wait until what is committed is applied
 	// lastHeard says in which tick another replica has sent something.
@@ -250,7 +250,8 @@ func (d *driver) takeReady(t *turn, rd raft.Ready) {
 	}
 }
 
-// write writes what an append message wants in the log, and has its answers wait for that.
+// write adds the entries and the state of an append message to the turn's batch. The message's answers
+// wait until that batch is synced.
 func (d *driver) write(t *turn, m *pb.Message) {
 	hard := d.hard
 	// Raft sets these fields only if its state has changed.

@@ -7,8 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// What a caller of a Group can meet. All but ErrUnknown and ErrExpired mean that
-// the request has done nothing.
+// The errors of a Group. All except ErrUnknown and ErrExpired mean that the request has had no effect.
 var (
 	// ErrNotLeader is returned by the operations of a Group whose local replica is not the leader. Info
 	// names the leader.

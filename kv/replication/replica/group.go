@@ -39,7 +39,7 @@ type Group struct {
 	running sync.WaitGroup
 	done    chan struct{}
 
-	// What others may read of Raft's state.
+	// These fields publish Raft's state to other goroutines.
 	term, commit, leaderID atomic.Uint64
 	sole                   atomic.Bool
 	voters                 atomic.Pointer[[]uint64] // nil during a change of the voters

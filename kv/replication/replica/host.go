@@ -106,8 +106,8 @@ type Options struct {
 	// Laggards returns ReplicaInfo.Match of the replicas that a group's leader has reported as absent or
 	// behind. Default: only leaders keep entries for them.
 	Laggards func(schema.GroupID) []uint64
-	// TruncateMin is how many entries of a log are dropped at once at least, unless
-	// they have truncateBytes. Default 256.
+	// TruncateMin is the least number of entries that a truncation of a log drops, unless fewer entries
+	// already have truncateBytes. Default 256.
 	TruncateMin uint64
 	// Logger gets changes of leadership and Raft's own log messages. Default: they are discarded.
 	Logger *slog.Logger
@@ -200,7 +200,7 @@ type Host struct {
 	logEntries, logPositions *store.Share
 
 	workers []*worker
-	// proposals numbers what needs a number unique in this process.
+	// proposals issues numbers that are unique in this process, for proposals and other requests.
 	proposals atomic.Uint64
 	commits   commitClock
 	rows      *rowstore.Store

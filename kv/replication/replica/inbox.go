@@ -9,7 +9,7 @@ import (
 // inbox is what waits for a group's worker.
 type inbox struct {
 	mu     sync.Mutex
-	queued bool // somebody comes: the group is in its worker's ready channel, or being driven
+	queued bool // a turn will come: the group is in its worker's ready channel, or being driven
 	closed bool // the replica has stopped, and nothing is accepted
 	letters
 }

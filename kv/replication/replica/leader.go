@@ -37,8 +37,9 @@ type leader struct {
 	// active holds the requests that commit, prepare or decide a transaction, one
 	// at a time each; the channel is closed when the request ends.
 	active map[TxnID]chan struct{}
-	// deciding holds what may commit at a timestamp that is not applied yet (I3).
-	// changed is closed when one of them gets its timestamp or ends. It is nil until nextChange is called.
+	// deciding holds the transactions that may commit at a timestamp that is not applied yet (I3).
+	// changed is closed when one of them gets its timestamp or ends. It is nil until nextChange is
+	// called.
 	deciding map[*deciding]struct{}
 	changed  chan struct{}
 	// prepared holds the locks of the PREPs (I8, I12).
@@ -61,7 +62,7 @@ type leader struct {
 	// reserved has the rows that each transaction has reserved in shards with a row limit. The key is a
 	// pointer, because a shard's ID can be used again after a drop.
 	reserved map[TxnID]map[*shard]int64
-	// proposals holds what is in raft's hands and not applied yet.
+	// proposals holds the entries that have been proposed and are not applied yet.
 	proposals map[uint64]*proposal
 	// resolving holds the transactions that a caller is resolving.
 	resolving map[TxnID]*resolution
@@ -298,7 +299,8 @@ func (l *leader) promise(txn TxnID, s *shard, n int64) {
 	s.reserved += n
 }
 
-// unreserve gives back what a transaction has not used, unless that has ended with the term.
+// unreserve releases the reserved rows that a transaction has not used. It does nothing after the term
+// has ended, because the reservations have ended with it.
 func (l *leader) unreserve(txn TxnID) {
 	if !l.alive() {
 		return
@@ -348,7 +350,7 @@ type shardUse struct {
 	changes rowstore.Changes
 }
 
-// add takes a write set in; an error means that it is damaged.
+// add adds a write set to w. An error means that the write set is corrupt.
 func (w *writes) add(l *leader, ws []byte) error {
 	if len(ws) == 0 {
 		return nil
@@ -427,7 +429,7 @@ func (w *writes) blind() (shards []schema.ShardID) {
 	return shards
 }
 
-// use returns what is done to a shard.
+// use returns the transaction's use of a shard, which must be among its writes.
 func (w *writes) use(id schema.ShardID) *shardUse {
 	i, ok := w.search(id)
 	invariants.Check(ok, "replica: shard %v is not among the writes", id)

@@ -108,8 +108,8 @@ func (m *machine) stageChunk(body []byte, res *result) (func(), error) {
 	return func() { m.stage(txn, chunk) }, nil
 }
 
-// prepare applies a cmdPrepare. One that comes again changes nothing. The anchor refuses what
-// is below the floor by now: Status has said that it is aborted.
+// prepare applies a cmdPrepare. A repeated one changes nothing. The anchor refuses an attempt that is
+// below the floor by now, because Status may already have reported it as aborted.
 func (m *machine) prepare(body []byte, res *result) (func(), error) {
 	p, _, err := decodePrep(body)
 	if err != nil {

@@ -84,8 +84,8 @@ func (l *leader) change(ctx context.Context, want Members) (done bool, err error
 	}
 }
 
-// proposeChange hands raft the difference between the members and those wanted; none says
-// that there is none. The worker calls it.
+// proposeChange proposes to Raft the difference between the present members and the wanted ones. none
+// reports that they do not differ. Only the worker calls it.
 func (d *driver) proposeChange(p *proposal, want Members) (none bool, err error) {
 	if !d.leading || p.term != d.g.term.Load() {
 		return false, errStale

@@ -40,7 +40,7 @@ func (g *Group) Local() Local {
 	return Local{leader: g.leader}
 }
 
-// Apply applies a batch that changes nothing of what the group's rows say.
+// Apply applies a batch, which must not change the content of the group's rows.
 func (l Local) Apply(b *store.Batch) error {
 	return l.rewrite(context.Background(), &rewrite{batch: b.Repr()})
 }
@@ -107,7 +107,8 @@ func (w *rewrite) setDone(done []bool) {
 	}
 }
 
-// reshaped are rows of a shard in another form, as Local.Repack has them; without from all of it.
+// reshaped has rows of a shard in a new format, with the arguments of Local.Repack. If from is empty,
+// it covers the whole shard.
 type reshaped struct {
 	id       schema.ShardID
 	last     schema.Timestamp
@@ -325,7 +326,8 @@ func (m *machine) rewrite(cmd command, body []byte, res *result) error {
 	return err
 }
 
-// reshape adds to the batch what a rewrite does, and returns for which of its shards that is something.
+// reshape adds the effects of a rewrite to the batch. done reports for each of its shards whether it
+// was rewritten.
 func (m *machine) reshape(w *rewrite) (done []bool, err error) {
 	if len(w.lists) > 0 {
 		return m.packIndexes(w.lists)
@@ -396,8 +398,8 @@ func (m *machine) rests(id schema.ShardID, last schema.Timestamp) (bool, error) 
 	return !busy, err
 }
 
-// prepared reports whether a prepared transaction writes a shard, or so much that it is not worth
-// a look.
+// prepared reports whether a prepared transaction may write a shard. A transaction with staged chunks
+// always counts, because reading them would take too long.
 func (m *machine) prepared(id schema.ShardID) (bool, error) {
 	for _, p := range m.preps {
 		ws, closer, err := m.prepWrites(p)

@@ -114,8 +114,8 @@ type Outcome struct {
 // Status is what a group knows of a transaction.
 type Status uint8
 
-// The states of a transaction at a group. Unknown means that the group has neither
-// a record of it nor its prepared writes; to a reader that is pending.
+// The states of a transaction in a group. StatusUnknown means that the group has neither an outcome
+// record nor a prepare record. A reader treats that as pending.
 const (
 	StatusUnknown Status = iota
 	StatusPending

@@ -48,7 +48,8 @@ type tableShards struct {
 	growth  growth
 }
 
-// growth has the bytes that a table has gained after the beginning of one flush of the store, and between that and the one before.
+// growth has the bytes that a table has gained around the beginning of one flush of the store. after
+// counts those since that beginning, and before those between it and the previous flush.
 type growth struct {
 	flush         uint64
 	after, before int64

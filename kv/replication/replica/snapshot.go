@@ -168,8 +168,7 @@ func (d *driver) install(m *pb.Message) error {
 	return nil
 }
 
-// offer gives raft a snapshot that has arrived. If raft takes it, takeReady has found it
-// afterwards.
+// offer passes a snapshot that has arrived to Raft, and refuses it if Raft has no use for it.
 func (d *driver) offer(t *turn, s *incoming) error {
 	if d.incoming != nil {
 		return s.refuse()

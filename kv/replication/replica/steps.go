@@ -74,7 +74,8 @@ func isOnSchedule(ts schema.Timestamp, written, chunks uint32) bool {
 	return time.Since(time.UnixMilli(int64(ts>>schema.LogicalBits))) < allowed*time.Duration(written)/time.Duration(chunks)
 }
 
-// step takes one step. Only one that is ahead of its commit timestamp may rest, because readers wait for any other.
+// step proposes one step of a resolution, and waits for it. Only a step before the commit timestamp may
+// pause (mayRest), because readers wait for any later one.
 func (l *leader) step(ctx context.Context, txn TxnID, to progress, mayRest bool) error {
 	if mayRest {
 		defer l.g.paceWrite(ctx, 0)() // its bytes have been counted as chunks

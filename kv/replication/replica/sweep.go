@@ -224,9 +224,9 @@ func (m *machine) medianTwo() schema.Timestamp {
 	return all[len(all)/2]
 }
 
-// estimate returns about the present timestamp, from the newest one in the records
-// and the time since it appeared. To ask the oracle would make an idle node write;
-// floors may be anything without harm to safety. mu is held.
+// estimate returns roughly the present timestamp; mu is held. It adds the time since the newest
+// timestamp in the records appeared. Asking the oracle would make an idle node write. The estimate only
+// sets floors, and any floor is safe.
 func (l *leader) estimate() schema.Timestamp {
 	if n := l.g.m.newest; n != l.newest {
 		l.newest, l.noticed = n, time.Now()

@@ -132,8 +132,8 @@ func (d *driver) send(m *Message) {
 	}
 }
 
-// sendSnapshot sends the present state for the one that raft has named, which is older,
-// and tells raft how it went.
+// sendSnapshot sends the group's present state in place of the older snapshot that Raft has named. It
+// then reports the result to Raft.
 func (d *driver) sendSnapshot(m *Message) {
 	g := d.g
 	to := m.GetTo()

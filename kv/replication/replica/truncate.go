@@ -7,7 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/raftlog"
 )
 
-// truncateBytes is when entries are worth dropping however few they are.
+// truncateBytes is the size from which entries are worth dropping, however few they are.
 const truncateBytes = 4 << 20
 
 // truncateLog drops what the last flush of the data store made superfluous, if

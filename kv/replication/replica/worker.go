@@ -10,8 +10,8 @@ import (
 const (
 	// turnGroups bounds the groups whose writes share one batch of the log.
 	turnGroups = 64
-	// turnBytes is when a turn writes what it has and goes on with another batch, so
-	// that a load does not build batches that are larger than a log file.
+	// turnBytes is the size at which a turn writes its batch and begins another, so that a load does not
+	// build batches that are larger than a log file.
 	turnBytes = 4 << 20
 )
 
@@ -27,7 +27,7 @@ type worker struct {
 	h      *Host
 	ready  chan *driver // each group at most once
 	syncer syncer
-	busy   chan struct{} // holds a token while somebody takes a turn
+	busy   chan struct{} // holds a token while a goroutine takes a turn
 	// failed means that a turn has failed, and that its writes are lost. Only the holder of the token
 	// writes it.
 	failed bool
@@ -48,7 +48,7 @@ func newWorker(h *Host) *worker {
 // run is the worker's goroutine; it ends when stop is closed.
 func (w *worker) run(stop <-chan struct{}) {
 	defer func() {
-		w.busy <- struct{}{} // for ever: nobody takes a turn any more
+		w.busy <- struct{}{} // never released, so that no further turn begins
 	}()
 	groups := make([]*driver, 0, turnGroups)
 	for {

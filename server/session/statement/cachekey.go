@@ -24,7 +24,7 @@ type lookupKey struct {
 	hasTemporary bool
 }
 
-// lookupKeyOf returns the key of what s looks up in view, which must be its current one.
+// lookupKeyOf returns the key of the session's name lookups in view, which must be its current view.
 func (r *Runner) lookupKeyOf(view *catalog.View) lookupKey {
 	return lookupKey{catalog: view.Stamp(), database: r.databaseID, settings: r.Vars.Values(), hasTemporary: r.Temporary.made}
 }
@@ -48,7 +48,7 @@ func (k planKey) withoutData() planKey {
 	return k
 }
 
-// planKeyOf returns the key of what s plans over view, which must be its current one.
+// planKeyOf returns the key of the session's plans over view, which must be its current view.
 func (ps *Plans) planKeyOf(view *catalog.View) planKey {
 	r := ps.runner
 	return planKey{lookupKey: r.lookupKeyOf(view), statistics: r.Engine.Statistics.Version(), samples: r.Tx.samples, indexesAt: ps.indexesAt()}

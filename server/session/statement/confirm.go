@@ -60,8 +60,8 @@ func (cf *Confirmation) Confirm() error {
 	return nil
 }
 
-// Settle ends the deferral of messages whose outcome is err, and returns what to report instead. If they cannot be
-// confirmed, it withdraws their replies.
+// Settle ends the deferred confirmation of the messages whose outcome is err, and returns the error to
+// report. If the confirmation fails, it withdraws their replies.
 func (cf *Confirmation) Settle(err error) error { return cf.settle(err, nil) }
 
 // settle is Settle. If Retry could repeat the statement from a point, it keeps that possible where it can.

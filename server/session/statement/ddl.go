@@ -313,7 +313,8 @@ func (tx *Transaction) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx
 	return nil
 }
 
-// giveUp gives up what a transaction has changed in the catalog.
+// giveUp rolls back a transaction's changes of the catalog, and removes the storages that they have
+// created.
 func (tx *Transaction) giveUp(c *catalog.Tx) {
 	r := tx.runner
 	if c == nil || c.Idle() {

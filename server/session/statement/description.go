@@ -13,7 +13,8 @@ import (
 // Description is the part of a Runner that remembers by which catalog it has answered those messages.
 type Description struct {
 	runner *Runner
-	// revision is that of the catalog by which a Parse has been answered that its run has yet to confirm, or 0.
+	// revision is the catalog revision with which a Parse was answered, if the statement's run has yet to
+	// confirm it. Otherwise it is 0.
 	revision int64
 }
 

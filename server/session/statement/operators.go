@@ -15,7 +15,8 @@ import (
 const (
 	// idleMost bounds the operators that a session keeps, each within the limits of op.Reusable.
 	idleMost = 64
-	// idleText is how many bytes of text their expressions and the parameters may have had.
+	// idleText bounds the bytes of strings that the expressions and parameters of kept operators may have
+	// used.
 	idleText = 64 << 10
 	// idlePlan bounds the size of a plan whose operators are kept, unless the plan is charged to the
 	// session.

@@ -52,8 +52,8 @@ type Statement struct {
 	// Text[Start:End] is the source of AST if the client has sent it as a statement. Otherwise End is 0,
 	// and Start is where its PREPARE begins or, in a function, the number of the statement within Text.
 	Start, End int
-	// ParamTypes are the parameter types the client has said, Invalid leaves one open; and
-	// from the first plan on, all of them.
+	// ParamTypes are the parameter types that the client has declared, with Invalid for one that it has
+	// left open. From the first plan on, it has the types of all parameters.
 	ParamTypes []types.Type
 	LastPlan   *Plan           // of a statement that is planned, else nil
 	at         time.Time       // when it was prepared, zero for a part of a query string
@@ -325,7 +325,7 @@ type tables struct {
 	isDump bool
 }
 
-// Table resolves a name; virtual tables are the server's own.
+// Table resolves a name. virtual reports that the table is one of the server's system tables or views.
 func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool) {
 	if table := t.engine.System.Find(t.view, namespace, name, t.isDump); table != nil {
 		return table, true
@@ -349,7 +349,8 @@ func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool
 	return table, false
 }
 
-// TableNamed returns the table that a statement can name so, or nil. A virtual table is one of the system's.
+// TableNamed returns the table that a statement would find under this name, or nil. virtual reports
+// that it is one of the server's system tables or views.
 func (r *Runner) TableNamed(namespace, name string) (t *schema.Table, virtual bool) {
 	return tables{engine: r.Engine, view: r.Tx.View(), isDump: r.Vars.Values().IsDump}.Table(namespace, name)
 }

@@ -60,7 +60,7 @@ func (ps *PreparedStatements) Add(name string, st *Statement) error {
 	return nil
 }
 
-// charge charges what stays of a statement when its plan is evicted.
+// charge charges the session for the parts of a prepared statement that stay when its plan is evicted.
 func (ps *PreparedStatements) charge(name string, st *Statement) error {
 	const what = "prepared statements"
 	memory, address := &ps.runner.memory, reflect.ValueOf(st.Text).Pointer()

@@ -64,8 +64,8 @@ func (rs routineSession) EndTransaction(ctx context.Context, commit, chain bool)
 	return rs.runner.EndInProcedure(ctx, commit, chain)
 }
 
-// EndInProcedure commits or rolls back for a procedure, and begins the next transaction. chain gives that
-// the modes of the old one.
+// EndInProcedure commits or rolls back for a procedure, and begins the next transaction. With chain,
+// the new transaction has the modes of the old one.
 func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err error) {
 	if err := r.Worker.NeedOrigin(); err != nil {
 		return err

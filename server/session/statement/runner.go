@@ -91,7 +91,8 @@ type Runner struct {
 	running context.Context
 	// halted is closed when the coordinator gives up its work; see txn.DB.Halt.
 	halted <-chan struct{}
-	// due is when statement_timeout ends the statement whose messages come; zero before the first.
+	// due is when statement_timeout ends the statement whose messages are arriving. It is zero before the
+	// first message.
 	due time.Time
 
 	memory stateMemory

@@ -33,7 +33,7 @@ func (who *Identity) applyStartupSettings(database, role *schema.Object, paramet
 	}
 	set := func(name, text string) error {
 		if strings.EqualFold(name, "session_authorization") {
-			return who.Set(settings.DryRun, name, text) // as in PostgreSQL, it stays who logged in
+			return who.Set(settings.DryRun, name, text) // as in PostgreSQL, the session keeps the role that logged in
 		}
 		return who.Set(settings.Startup, name, text)
 	}
@@ -81,8 +81,8 @@ func (who *Identity) Setting(name string) (string, bool) {
 	return r.Vars.Get(name)
 }
 
-// settingsOf returns the settings, name=value each, with which sessions of a role begin;
-// the last of a name counts, as in process_settings of PostgreSQL.
+// settingsOf returns the settings with which a role's sessions begin, each as name=value. If a name
+// occurs several times, the last one counts, as in process_settings of PostgreSQL.
 func settingsOf(database, role *schema.Object) []string {
 	var all, own []string
 	for _, s := range database.Settings {

@@ -62,7 +62,7 @@ func (tx *Transaction) DropAtCommit(t *schema.Table, starts []int64, selected sc
 	tx.drops = append(tx.drops, dropsOf(t, starts, selected)...)
 }
 
-// DropsSlice is syscat.Session's.
+// DropsSlice implements syscat.Session.
 func (tx *Transaction) DropsSlice(t *schema.Table, start int64) bool {
 	return slices.ContainsFunc(tx.drops, func(d pendingDrop) bool {
 		return !d.kept && d.table.Storage() == t.Storage() && d.from <= start && (start < d.before || d.before == math.MaxInt64)

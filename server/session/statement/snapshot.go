@@ -32,8 +32,9 @@ type xidState struct {
 	description vector.Datum
 }
 
-// TransactionID is syscat.Session's. The ID is made from a timestamp of the oracle, so it is unique in the
-// cluster and above all IDs that were assigned before, whatever the nodes' clocks say.
+// TransactionID implements syscat.Session. The ID is made from a timestamp of the oracle. It is
+// therefore unique in the cluster and above all IDs that were assigned before, whatever the nodes'
+// clocks say.
 func (tx *Transaction) TransactionID(ctx context.Context) (id uint64, err error) {
 	r := tx.runner
 	if r.Worker.isWorker && r.Worker.visit.guest.IsLent() {
@@ -91,7 +92,7 @@ func (tx *Transaction) forgetIdleWriter() {
 	}
 }
 
-// AssignedTransactionID is syscat.Session's.
+// AssignedTransactionID implements syscat.Session.
 func (tx *Transaction) AssignedTransactionID() uint64 {
 	tx.xids.mu.Lock()
 	defer tx.xids.mu.Unlock()
@@ -117,7 +118,7 @@ func (tx *Transaction) handOverXID(t *txn.Txn) {
 	tx.xids.xid, tx.xids.placeholder, tx.xids.isInFirstWrite = nil, nil, false
 }
 
-// DescribeSnapshot is syscat.Session's. It asks the other nodes only once for each snapshot.
+// DescribeSnapshot implements syscat.Session. It asks the other nodes only once for each snapshot.
 func (tx *Transaction) DescribeSnapshot(ctx context.Context, snapshot txn.StatementSnapshot) (vector.Datum, error) {
 	if snapshot == (txn.StatementSnapshot{}) {
 		return vector.NullDatum, sqlerr.NotSupported("pg_current_snapshot() in this kind of statement")
@@ -142,7 +143,7 @@ func (tx *Transaction) DescribeSnapshot(ctx context.Context, snapshot txn.Statem
 	return tx.xids.description, nil
 }
 
-// ExportSnapshot is syscat.Session's.
+// ExportSnapshot implements syscat.Session.
 func (tx *Transaction) ExportSnapshot() (string, error) {
 	switch {
 	case tx.txn == nil || tx.txn.Snapshot.ReadTS() == 0:
@@ -159,7 +160,8 @@ func (tx *Transaction) ExportSnapshot() (string, error) {
 	return name, err
 }
 
-// ReleaseSnapshot is syscat.Session's. It acts only for a client's query that reads no table and is alone in its transaction.
+// ReleaseSnapshot implements syscat.Session. It acts only for a client's query that reads no table and
+// is alone in its transaction.
 func (tx *Transaction) ReleaseSnapshot() {
 	p := tx.frame.clientPlan
 	if p == nil || p.Plan == nil || p.Writes || p.Calls || p.Routines || p.Procedure != nil || tx.HasOtherStatements() {

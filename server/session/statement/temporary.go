@@ -20,8 +20,8 @@ type Temporary struct {
 	runner    *Runner
 	namespace string // of the session, whether or not it is there
 	made      bool   // it is there
-	// pending are those with which something happens when a transaction commits; of a
-	// rollback some may be left that are not there.
+	// pending are the tables with an ON COMMIT action. After a rollback, the list may have tables that no
+	// longer exist.
 	pending []pendingTemporary
 }
 
@@ -115,8 +115,8 @@ func (tmp *Temporary) dropListed(ctx context.Context, ids []schema.ObjectID) err
 	return tmp.drop(ctx, func(id schema.ObjectID) bool { return slices.Contains(ids, id) })
 }
 
-// drop drops temporary objects and their rows; all, and the namespace, when
-// which is nil.
+// drop drops the temporary objects that which selects, and their rows. If which is nil, it drops all of
+// them and the namespace.
 func (tmp *Temporary) drop(ctx context.Context, which func(schema.ObjectID) bool) error {
 	r := tmp.runner
 	before := r.Engine.Catalog.View().In(r.databaseID)

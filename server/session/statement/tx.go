@@ -60,7 +60,7 @@ type txState struct {
 	txn *txn.Txn
 	// frame belongs to the innermost running statement.
 	frame frame
-	// catalog is what the transaction changes there, nil before the first DDL.
+	// catalog has the transaction's changes of the catalog. It is nil before the first DDL.
 	catalog *catalog.Tx
 	// names has the locks of CREATE … IF NOT EXISTS, or is nil.
 	names *txn.Advisory
@@ -168,7 +168,7 @@ func (tx *Transaction) KeepsSnapshot() bool {
 	return name == "repeatable read" || name == "serializable"
 }
 
-// now is what now() gives.
+// now returns the value of now() in SQL.
 func (t *txState) now() time.Time {
 	if !t.asOf.IsZero() {
 		return t.asOf
@@ -394,8 +394,8 @@ func (tx *Transaction) Commit(ctx context.Context) error {
 	return tx.removeDropped(ctx, &t)
 }
 
-// abandon gives up the data of a transaction that has failed, back to its newest
-// savepoint, and the locks with it; a block stays open for ROLLBACK.
+// abandon undoes the writes of a failed transaction back to its newest savepoint, or all of them if it
+// has none, and releases their locks. An explicit transaction stays open until ROLLBACK.
 func (tx *Transaction) abandon() {
 	r := tx.runner
 	n := len(tx.points)
@@ -411,7 +411,7 @@ func (tx *Transaction) abandon() {
 	}
 }
 
-// rollback undoes what is open, settings too.
+// rollback rolls back the open transaction, if there is one, including its changes of settings.
 func (tx *Transaction) rollback() {
 	if tx.status != NoTransaction {
 		tx.runner.Recorder.CountRollback()
