@@ -76,6 +76,13 @@ func TestMapping(t *testing.T) {
 		c.expect(`SELECT deviceid, tempc, t, "T" FROM climate ORDER BY time`, "a|1|2|", "a|3||4")
 		c.expect("SELECT v FROM climate_2", "1")
 	})
+	run("names in a table that an earlier release has made", func(c client) {
+		c.exec(`CREATE TABLE made ("time" timestamptz NOT NULL, t float8, series_id bigint NOT NULL, PRIMARY KEY (series_id, "time"))`)
+		c.post(204, inSeconds, "MADE t=1 1")
+		c.post(204, inSeconds, "made T=2 1")
+		c.post(204, inSeconds, "made t=3 1")
+		c.expect(`SELECT a.t, b."T", b.t FROM "MADE" a, made b`, "1|2|3")
+	})
 	run("time", func(c client) {
 		c.exec(`CREATE TABLE levels (created_at timestamptz NOT NULL DEFAULT now(), measured_at timestamptz, cm float8);
 			CREATE TABLE plain (ts timestamptz, arrived timestamptz DEFAULT now(), cm float8)`)

@@ -61,7 +61,14 @@ func (l *loader) findTable(view *catalog.View, measurement string) *schema.Table
 
 // isUnused reports whether no point is known to have reached a table.
 func isUnused(t *schema.Table) bool {
-	return t.Mapping.Measurement == "" && !slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.Role == schema.FieldRole })
+	return t.Mapping.Measurement == "" && !isMadeFromPoints(t) && !slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.Role == schema.FieldRole })
+}
+
+// isMadeFromPoints reports whether a table has the layout of loader.ddl, whose names SQL has never folded. The record
+// of such a table cannot tell, because earlier releases kept none, and neither do their dumps.
+func isMadeFromPoints(t *schema.Table) bool {
+	series := t.Column(point.SeriesColumn)
+	return t.Column(point.TimeColumn) == 0 && series > 1 && slices.Index(t.PrimaryKey(), series) == 0
 }
 
 // newName returns the name for the table of a measurement that has none.
@@ -83,6 +90,7 @@ func (l *loader) newName(view *catalog.View, measurement string) string {
 func (p *plan) columnFinder(mayFold bool) func(name string) column {
 	found := map[string]column{}
 	if t := p.target; t != nil {
+		mayFold = mayFold && !isMadeFromPoints(t)
 		for i := range t.Columns {
 			c := &t.Columns[i]
 			found[c.Name] = column{name: c.Name, ordinal: i, typ: c.Type.ID, role: c.Role, exists: true, sentAs: t.SentName(i)}
