@@ -191,8 +191,8 @@ var allOptions = []tableOption{
 	deadlineIndexOption("ttl_index", schema.TTLIndex),
 	zoneOption("time_zone", "text", func(t *schema.Table) (string, bool) { return t.Zone, t.Zone != "" }),
 	// These two are older names. A dump writes ttl_zone for a table whose rows expire in UTC without a stored zone.
-	zoneOption("due_zone", "", func(*schema.Table) (string, bool) { return "", false }),
-	zoneOption("ttl_zone", "", func(t *schema.Table) (string, bool) {
+	deadlineZoneOption("due_zone", schema.TTLIndex, func(*schema.Table) (string, bool) { return "", false }),
+	deadlineZoneOption("ttl_zone", schema.DueIndex, func(t *schema.Table) (string, bool) {
 		return "UTC", t.Zone == "" && localDeadline(t, schema.TTLIndex) != nil
 	}),
 	{
@@ -254,6 +254,17 @@ func zoneOption(name, column string, text func(*schema.Table) (string, bool)) ta
 		name: name, kind: plainOption, column: column, text: text, ofRollups: column != "",
 		apply: (*binder).zone, clear: func(t *schema.Table, _ bool) { t.Zone = "" },
 	}
+}
+
+// deadlineZoneOption describes an older name of time_zone. Resetting it keeps a zone that the other deadline needs.
+func deadlineZoneOption(name string, other schema.IndexPurpose, text func(*schema.Table) (string, bool)) tableOption {
+	o := zoneOption(name, "", text)
+	o.clear = func(t *schema.Table, _ bool) {
+		if localDeadline(t, other) == nil {
+			t.Zone = ""
+		}
+	}
+	return o
 }
 
 // deadlineIndexOption describes the option that names the index. A dump also has a CREATE INDEX with
