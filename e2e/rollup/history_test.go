@@ -195,6 +195,29 @@ func TestReadsBesideDroppedSlices(t *testing.T) {
 	script(t, conn, "SELECT sum(n) FROM "+kept+" -- 4")
 }
 
+// A dump's frozen range may end inside a bucket, as when an earlier release froze the hour between two midnights.
+// The rest of that day must neither be lost nor be stored among the frozen rows.
+func TestFrozenPartOfBucket(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	script(t, conn, `SET TIME ZONE 'UTC'
+		CREATE TABLE m (ts timestamptz NOT NULL)
+		INSERT INTO m SELECT generate_series(timestamptz '2024-11-03 05:00', '2024-11-05 04:00', '1 hour')
+		CREATE MATERIALIZED VIEW d WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts, 'America/Havana') b, count(*) n FROM m GROUP BY 1`)
+	from := time.Date(2024, 11, 3, 4, 0, 0, 0, time.UTC).Sub(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC))
+	row := fmt.Sprintf("public\td\t%d\t%d\t{2024-11-03 04:00Z,1}\n", from.Microseconds(), (from+time.Hour).Microseconds()-1)
+	_, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(row), "COPY pg_catalog.fasti_frozen_rows FROM STDIN")
+	require.NoError(t, err)
+	const days = "\nSELECT string_agg(to_char(b, 'DD/HH24=') || n, ' ' ORDER BY b) FROM d"
+	const force = "\nCALL refresh_continuous_aggregate('d', NULL, NULL, force => true)"
+	script(t, conn, days[1:]+" -- 03/04=1 03/05=24 04/05=24"+force+force+days+" -- 03/04=1 03/05=24 04/05=24"+`
+		INSERT INTO m VALUES ('2024-11-03 12:00')
+		UPDATE d SET n = 2 WHERE b = '2024-11-03 04:00'`+
+		days+" WHERE b = '2024-11-03 05:00' -- 03/05=25"+days+" WHERE b < '2024-11-03 05:00' -- 03/04=2"+`
+		CALL refresh_continuous_aggregate('d', NULL, NULL, thaw => true)`+days+" -- 03/04=25 04/05=24")
+}
+
 // Buckets must nest, a day with two midnights is one bucket, and a new query may call another function.
 func TestBucketDefinitions(t *testing.T) {
 	gotest.Slow(t)

@@ -1,6 +1,7 @@
 package rollup
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -61,6 +62,76 @@ func TestPurgeOrCorrection(t *testing.T) {
 		"BEGIN; DELETE FROM c WHERE day < '2000-01-01'; DELETE FROM r WHERE ts < '2024-01-03'; COMMIT -- 23001" + sums + "504 504",
 	} {
 		script(t, conn, readings+lines)
+	}
+}
+
+// visits has hourly rows of ann and bob on two days, and of cy on the next two. Its aggregate does not show the team.
+const visits = `SET TIME ZONE 'UTC'
+	DROP TABLE IF EXISTS r, gone CASCADE
+	CREATE TABLE r (id serial, ts timestamptz NOT NULL, usr text, team text, v int DEFAULT 1, PRIMARY KEY (id, ts)) WITH (tsdb.hypertable, slice = '1 day')
+	INSERT INTO r (ts, usr, team) SELECT ts, u, u FROM generate_series(timestamptz '2024-01-01', '2024-01-02 23:00', '1 hour') ts, unnest('{ann,bob}'::text[]) u ORDER BY 1
+	INSERT INTO r (ts, usr, team) SELECT generate_series(timestamptz '2024-01-03', '2024-01-04 23:00', '1 hour'), 'cy', 'cy'
+	CREATE MATERIALIZED VIEW c WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts) AS day, usr, sum(v) FROM r GROUP BY 1, 2
+	`
+
+const lateVisit = "INSERT INTO r (ts, usr) VALUES ('2024-01-01 12:30', 'cy')"
+
+// The buckets follow a deletion of the oldest rows unless their time or their IDs have chosen them. Each statement
+// deletes the first two days.
+func TestPurgeNeedsTimeOrIDs(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	for _, sql := range []string{
+		"DELETE FROM r WHERE usr IN ('ann', 'bob')",
+		"DELETE FROM r WHERE team = ANY ('{ann,bob}')",
+		"DELETE FROM r WHERE team <> 'cy' AND id > 0",
+		"CREATE TABLE gone AS SELECT unnest('{ann,bob}'::text[]) AS name\nDELETE FROM r USING gone WHERE team = name",
+		"DELETE FROM r WHERE id IN (SELECT id FROM r ORDER BY id LIMIT 96)",
+		"DELETE FROM r WHERE id = ANY (ARRAY(SELECT id FROM r WHERE usr <> 'cy'))",
+		"DELETE FROM r WHERE (id, ts) IN (SELECT id, ts FROM r WHERE usr <> 'cy' LIMIT 500)",
+		"DELETE FROM r WHERE ctid IN (SELECT ctid FROM r WHERE usr <> 'cy' LIMIT 500)",
+		"WITH batch AS (SELECT * FROM r WHERE usr <> 'cy' FOR UPDATE) DELETE FROM r USING batch b WHERE (r.id, r.ts) = (b.id, b.ts)",
+	} {
+		script(t, conn, visits+sql+"\n"+lateVisit+sums+"49 49")
+	}
+	for _, sql := range []string{
+		"DELETE FROM r WHERE id <= 96",
+		"DELETE FROM r WHERE NOT id > 96",
+		"DELETE FROM r WHERE id IN (SELECT generate_series(1, 96))",
+		"DELETE FROM r WHERE id = ANY (ARRAY(SELECT generate_series(1, 96)::int8))",
+		"DELETE FROM r WHERE id IN (SELECT id FROM r ORDER BY ts LIMIT 96)",
+		"DELETE FROM r WHERE id IN (SELECT id FROM (SELECT id, row_number() OVER (ORDER BY ts DESC) n FROM r) x WHERE n > 48)",
+		"WITH x AS (SELECT id, ts::date AS day FROM r) DELETE FROM r WHERE id IN (SELECT id FROM x WHERE day BETWEEN '2024-01-01' AND '2024-01-02')",
+		"DELETE FROM r WHERE extract(day FROM ts) IN (1, 2)",
+		"ALTER TABLE r ADD day date\nUPDATE r SET day = ts\nDELETE FROM r WHERE day < '2024-01-03'",
+	} {
+		script(t, conn, visits+sql+"\n"+lateVisit+" -- 23514"+sums+"48 144")
+	}
+	// Two devices with a wrong clock, and a table that is emptied in batches.
+	const strays = "INSERT INTO r (ts, usr) SELECT timestamptz '1970-01-01' + g * interval '1 hour', g / 24 FROM generate_series(0, 47) g\n"
+	script(t, conn, visits+strays+"DELETE FROM r WHERE extract(year FROM ts) = 1970"+sums+"144 144\n"+
+		strays+"DELETE FROM r WHERE extract(year FROM ts) = 1970 AND usr = '0'"+sums+"168 168\n"+
+		strings.Repeat("DELETE FROM r WHERE id IN (SELECT id FROM r LIMIT 60)\n", 3)+lateVisit+sums+"1 1")
+}
+
+// TRUNCATE thaws the buckets that only a purge has frozen, at once for its own transaction and never after a rollback.
+func TestTruncateThawsPurgedBuckets(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	for _, lines := range []string{
+		"TRUNCATE r\n" + lateVisit + sums + "1 1",
+		"BEGIN; TRUNCATE r RESTART IDENTITY; " + lateVisit + "; COMMIT" + sums + "1 1",
+		"BEGIN ISOLATION LEVEL REPEATABLE READ; TRUNCATE r; TRUNCATE r; " + lateVisit + "; COMMIT" + sums + "1 1",
+		"BEGIN; SAVEPOINT s; TRUNCATE r; ROLLBACK TO s\n" + lateVisit + " -- 23514\nCOMMIT" + sums + "48 144",
+		"ALTER TABLE r ALTER team TYPE varchar(9) USING upper(team)\n" + lateVisit + " -- 23514" + sums + "48 144",
+		"SELECT drop_chunks('r', timestamptz '2024-01-02')\nBEGIN; TRUNCATE r\n" + lateVisit + " -- 23514\nROLLBACK\nTRUNCATE r" + sums + "0 48",
+		"CREATE MATERIALIZED VIEW w WITH (timescaledb.continuous) AS SELECT time_bucket('1 week', day), sum(sum) FROM c GROUP BY 1\n" +
+			"TRUNCATE r\n" + lateVisit + "\nSELECT sum(sum) FROM w -- 1",
+		"DELETE FROM r\nSELECT add_continuous_aggregate_policy('c', interval '3 days', NULL, interval '1 hour')\nTRUNCATE r" + sums + "0 96",
+	} {
+		script(t, conn, visits+"DELETE FROM r WHERE id <= 96\n"+lines)
 	}
 }
 

@@ -27,7 +27,11 @@ type Gate interface {
 type Gates func(context.Context, *schema.Table) (Gate, error)
 
 // Bypass says which checks of gates a transaction skips.
-type Bypass struct{ Inserts, Deletes bool }
+type Bypass struct {
+	Inserts, Deletes bool
+	// Gates replaces the gates of some tables.
+	Gates map[schema.TableID]Gate
+}
 
 // SetGates makes the writes of all transactions pass the gates of their tables.
 func (db *DB) SetGates(gates Gates) { db.gates.Store(&gates) }
@@ -35,6 +39,9 @@ func (db *DB) SetGates(gates Gates) { db.gates.Store(&gates) }
 func (t *Txn) gateOf(ctx context.Context, tbl *schema.Table, isBypassed bool) (Gate, error) {
 	// A guarded transaction only copies or trims rows that the table has already.
 	if gates := t.db.gates.Load(); gates != nil && tbl.Sliced() && !isBypassed && !t.guarded {
+		if own := t.Bypass.Gates[tbl.ID]; own != nil {
+			return own, nil
+		}
 		return (*gates)(ctx, tbl)
 	}
 	return nil, nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -18,54 +19,61 @@ func (b *Binder) noteChoice(t *schema.Table, input logical.Node) {
 		return
 	}
 	// A subquery or a WITH query may choose a batch of the rows.
-	nodes := []logical.Node{input}
-	for _, c := range b.ctes {
-		nodes = append(nodes, c.with.Query)
+	c := &chooser{table: t, ordinals: map[int]int{}, queries: map[int][]logical.Col{}}
+	for _, cte := range b.ctes {
+		c.visit(cte.with.Query)
+		c.queries[cte.with.ID] = cte.with.Out
 	}
-	var times, values []int
-	aggregated := b.aggregatedColumns(t)
-	var all expr.And
-	for i := 0; i < len(nodes); i++ {
-		nodes = append(nodes, nodes[i].Inputs()...)
-		if s, ok := nodes[i].(*logical.Scan); ok && s.Table.ID == t.ID {
-			times = append(times, s.ColumnID(t.Time))
-			for _, ordinal := range aggregated {
-				values = append(values, s.ColumnID(ordinal))
-			}
+	c.visit(input)
+	expr.Walk(c.all, c.noteUse)
+
+	aggregated, grouped := b.rollupColumns(t)
+	how, choice := b.deletes[t.ID], bound.ByOtherColumns
+	for _, ordinal := range c.compared {
+		switch {
+		case ordinal < 0: // ctid
+			choice = bound.ByTime
+		case slices.Contains(grouped, ordinal): // it names a thing, such as a device
+		case slices.Contains([]types.ID{types.Date, types.Timestamp, types.Timestamptz}, t.Columns[ordinal].Type.ID):
+			choice = bound.ByTime
+		default:
+			choice = max(choice, bound.ByID)
 		}
-		logical.Exprs(nodes[i], func(e expr.Expr) {
-			if _, isProject := nodes[i].(*logical.Project); !isProject || !isColumn(e) { // passing the time on is no use of it
-				all.Args = append(all.Args, e)
-			}
-		})
+		if ordinal >= 0 {
+			how.Compared = append(how.Compared, t.Columns[ordinal].ID)
+		}
 	}
-	reads := func(columns []int) bool {
-		return slices.ContainsFunc(expr.Columns(all), func(id int) bool { return slices.Contains(columns, id) })
-	}
-	choice := bound.ByOtherColumns
-	if limitsOf(all, times) == fromAbove {
+	if limitsOf(c.all, c.times) == fromAbove {
 		choice = bound.ByAge
-	} else if reads(times) {
+	} else if slices.Contains(c.read, t.Time) {
 		choice = bound.ByTime
 	}
+	how.Choice = max(how.Choice, choice)
+	how.TestsValue = how.TestsValue || slices.ContainsFunc(c.read, func(ordinal int) bool { return slices.Contains(aggregated, ordinal) })
 	if b.deletes == nil {
 		b.deletes = map[schema.TableID]bound.Deleting{}
 	}
-	b.deletes[t.ID] = bound.Deleting{Choice: max(b.deletes[t.ID].Choice, choice), TestsValue: b.deletes[t.ID].TestsValue || reads(values)}
+	b.deletes[t.ID] = how
 }
 
-// aggregatedColumns returns the ordinals of the numbers in t that its continuous aggregates compute with.
-func (b *Binder) aggregatedColumns(t *schema.Table) (ordinals []int) {
+// rollupColumns returns the ordinals of the numbers in t that its continuous aggregates compute with, and of the
+// columns that they group by.
+func (b *Binder) rollupColumns(t *schema.Table) (aggregated, grouped []int) {
 	for _, o := range b.View().RollupsOn(schema.ObjectID(t.ID)) {
 		query, err := newDescriber(b.Options).inRollupAnalysis(false).viewQuery(o, nil, &scope{})
 		if err != nil {
 			continue // a read of it reports that
 		}
 		// An aggregation comes before its scans in this walk.
-		used := logical.Set{}
+		used, keys := logical.Set{}, logical.Set{}
 		for nodes := []logical.Node{query.node}; len(nodes) > 0; nodes = append(nodes[1:], nodes[0].Inputs()...) {
 			switch n := nodes[0].(type) {
 			case *logical.Aggregate:
+				for _, key := range n.Keys {
+					if column, ok := key.(expr.Column); ok {
+						keys.Add(column.Index)
+					}
+				}
 				for _, call := range n.Aggs {
 					for i := 0; i < len(call.Args) && !call.Distinct; i++ { // the distinct values of a column name things
 						used.AddExpr(call.Args[i])
@@ -74,18 +82,16 @@ func (b *Binder) aggregatedColumns(t *schema.Table) (ordinals []int) {
 			case *logical.Scan:
 				for i, c := range n.Out {
 					if n.Table.ID == t.ID && used.Has(c.ID) && n.Ordinals[i] != t.Time && c.T.Base().IsNumber() {
-						ordinals = append(ordinals, n.Ordinals[i])
+						aggregated = append(aggregated, n.Ordinals[i])
+					}
+					if n.Table.ID == t.ID && keys.Has(c.ID) {
+						grouped = append(grouped, n.Ordinals[i])
 					}
 				}
 			}
 		}
 	}
-	return ordinals
-}
-
-func isColumn(e expr.Expr) bool {
-	_, is := e.(expr.Column)
-	return is
+	return aggregated, grouped
 }
 
 // timeLimits says from which sides a condition limits a time.

@@ -55,7 +55,8 @@ func (b *Binder) rollupQuery(o *schema.Object, columns []schema.Column, sc *scop
 		return result{}, err
 	}
 	parts := []result{{&logical.Filter{Input: stored, Conds: current}, storedCols}, stale}
-	if call := &ranges.Calls[0]; b.hasJoins(o) {
+	// The added argument makes the function heed the conditions on the bucket, which cannot pass notBefore.
+	if call := &ranges.Calls[0]; b.hasJoins(o) || o.Rollup().Bucket.Zone != "" {
 		groups := namingColumns(stale)
 		if len(b.View().JoinedBy(o)) == 0 {
 			groups = nil // a change below makes whole buckets stale
@@ -143,7 +144,27 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (re
 		conds, err = b.within(call.Args[1], bounds[0], bounds[1])
 	}
 	agg.Input = &logical.Filter{Input: agg.Input, Conds: conds}
-	return r, err
+	if err != nil || bounds == nil || o.Rollup().Bucket.Zone == "" || b.analyzingRollup {
+		return r, err
+	}
+	return b.notBefore(r, ordinal, bounds[0])
+}
+
+// notBefore raises the bucket in the rows of r to at least from. The boundaries of buckets in a time zone can change,
+// so a range may begin inside a bucket. Its rows would otherwise be stored among the frozen rows before it.
+func (b *Binder) notBefore(r result, bucket int, from expr.Expr) (result, error) {
+	t := r.cols[bucket].T
+	less, err := function.Resolve("<", []types.Type{t, t})
+	if err != nil {
+		return result{}, err
+	}
+	p := &logical.Project{Input: r.node, Out: slices.Clone(r.cols)}
+	for _, c := range r.cols {
+		p.Exprs = append(p.Exprs, c.Ref())
+	}
+	p.Exprs[bucket] = expr.Extreme{Max: true, Args: []expr.Expr{p.Exprs[bucket], from}, Less: less.ID, T: t}
+	p.Out[bucket] = b.col(r.cols[bucket].Name, t)
+	return result{p, p.Out}, nil
 }
 
 func errNoBucket(o *schema.Object) error {

@@ -12,8 +12,8 @@ import (
 )
 
 // withWantedBuckets returns the left side of a lateral join. If the join reads a continuous aggregate with
-// joined tables, it passes the statement's conditions on the bucket to function.RollupRanges, which
-// would otherwise follow the changes of those tables into all buckets.
+// joined tables or a time zone, it passes the statement's conditions on the bucket to function.RollupRanges.
+// The read would otherwise follow the changes of those tables into all buckets, or compute all stale buckets.
 func withWantedBuckets(n *logical.Join) logical.Node {
 	ranges, ok := n.Left.(*logical.ProjectSet)
 	if !n.PerRange || !ok || len(ranges.Calls[0].Args) <= function.RollupRangesArgs {

@@ -36,6 +36,8 @@ type deletedSlice struct {
 	readsClock bool
 	// ignoresValues says that a statement has chosen some without bound.Deleting.TestsValue.
 	ignoresValues bool
+	// ids has the columns that statements with bound.ByID have compared.
+	ids []schema.ColumnID
 }
 
 // IsEmpty reports whether no row has been deleted.
@@ -62,6 +64,11 @@ func (d *Deletions) Add(t *schema.Table, first, last int64, how Deleting) {
 		}
 		if i <= int(how.Choice) {
 			s.times[i] = span{min(s.times[i].from, first), max(s.times[i].to, last)}
+		}
+	}
+	for _, id := range how.Compared {
+		if how.Choice == bound.ByID && !slices.Contains(s.ids, id) {
+			s.ids = append(slices.Clip(s.ids), id)
 		}
 	}
 	s.rows++
@@ -104,6 +111,14 @@ func (list deletedSlices) times(least bound.Choice) (all spans) {
 		}
 	}
 	return all.union()
+}
+
+func (list deletedSlices) ids() (ids []schema.ColumnID) {
+	for i := range list {
+		ids = append(ids, list[i].ids...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 func (list deletedSlices) readsClock() bool {

@@ -39,6 +39,10 @@
 // for the frozen buckets (gate.go), until the user thaws them with a refresh.
 //
 // A DELETE that purges old rows freezes their buckets in the same way, just before it commits (purge.go, erosion.go).
+// TRUNCATE thaws those buckets again (truncate.go).
+//
+// The boundaries of buckets in a time zone can change with a release or with the time zone database, so
+// a frozen span may end inside a bucket. The rest of that bucket then forms a bucket of its own.
 //
 // Dropped slices are gone for older snapshots too. A read therefore also looks at the newest state,
 // and fails with 40001 (serialization_failure) if it would need their rows (read.go).
@@ -53,5 +57,6 @@
 // The state is a record (schema.AppendRecord) of version 1 whose body consists of uvarints: the
 // timestamp, the list of storage IDs, the list of current spans, and the list of frozen spans. A list
 // is its length followed by its elements. A span is its first and last time, in two's complement.
-// The state table may have a second row, which earlier releases wrote and which is not used.
+// The row with the key 3 is a record of version 1 with the list of the spans that only purges have frozen.
+// Earlier releases wrote a row with the key 2, which is not used.
 package rollup

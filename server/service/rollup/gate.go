@@ -27,6 +27,8 @@ type gate struct {
 	// read has the columns of source that they read.
 	read  []schema.ColumnID
 	known atomic.Pointer[limits]
+	// isPrivate says that the gate belongs to a transaction which has locked the source, so that known cannot change.
+	isPrivate bool
 }
 
 // limits is what a gate has read about its continuous aggregates.
@@ -41,6 +43,8 @@ type limits struct {
 type limit struct {
 	view   *schema.Object
 	frozen spans
+	// hasPurged says that a purge has frozen some of those times.
+	hasPurged bool
 	// retainedFrom is where the continuous aggregate's own retention begins. It wants no earlier rows.
 	retainedFrom int64
 	// startOffset is that of its refresh policy in µs, or 0.
@@ -93,7 +97,10 @@ func (s *Service) Gate(ctx context.Context, t *schema.Table) (txn.Gate, error) {
 }
 
 func (g *gate) load(ctx context.Context) error {
-	s, places := g.service, layout.Of(g.source)
+	if g.isPrivate {
+		return nil
+	}
+	s := g.service
 	known := &limits{shardsRev: s.Cluster.View().ShardsRev()}
 	return s.atPresent(ctx, func(present *txn.Txn) error {
 		for _, id := range g.rollups {
@@ -107,13 +114,24 @@ func (g *gate) load(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			l := limit{view: r.view, retainedFrom: s.retainedFrom(r.rows), startOffset: policy.StartOffset(r.rows)}
-			l.frozen = frozen.aligned(func(x span) span { return span{places.Micros(x.from), places.Micros(x.to)} })
+			l := limit{view: r.view, frozen: instantsOf(g.source, frozen), retainedFrom: s.retainedFrom(r.rows), startOffset: policy.StartOffset(r.rows)}
+			if len(frozen) > 0 {
+				purged, err := r.readPurged(ctx, present)
+				if l.hasPurged = len(purged) > 0; err != nil {
+					return err
+				}
+			}
 			known.list = append(known.list, l)
 		}
 		g.known.Store(known)
 		return nil
 	})
+}
+
+// instantsOf converts values of the time column of t to the µs by which slices count.
+func instantsOf(t *schema.Table, times spans) spans {
+	places := layout.Of(t)
+	return times.aligned(func(x span) span { return span{places.Micros(x.from), places.Micros(x.to)} })
 }
 
 // retainedFrom returns where the retention of a table begins, in the µs by which slices count.

@@ -9,12 +9,14 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/sql/syntax/lex"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // A purge deletes rows for their age, and must keep their buckets as retention does. A correction must change
@@ -100,7 +102,7 @@ func (p *purge) keepHistory(ctx context.Context) (kept []*schema.Object, err err
 	return kept, nil
 }
 
-// findCounting returns the continuous aggregates that the deletions concern, and the result of oldestTimes.
+// findCounting returns the continuous aggregates that the deletions concern, and the result of agedTimes.
 func (p *purge) findCounting(ctx context.Context) (live []counting, oldest spans, _ error) {
 	list := p.known.Load().list
 	for i := range list {
@@ -117,10 +119,7 @@ func (p *purge) findCounting(ctx context.Context) (live []counting, oldest spans
 		}
 		if live = append(live, counting{rollup: r, limit: l, frozen: frozen}); len(r.levels) == 1 && oldest == nil {
 			// What is a purge for narrow buckets is one for the wide ones beside them too.
-			if oldest, err = p.oldestTimes(ctx, r, frozen, bound.ByTime); oldest == nil && err == nil {
-				oldest, err = p.oldestTimes(ctx, r, frozen, bound.ByOtherColumns)
-			}
-			if err != nil {
+			if oldest, err = p.agedTimes(ctx, r, frozen); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -167,7 +166,7 @@ func (p *purge) dropFor(ctx context.Context, r counting, oldest spans) (*drop, e
 	case p.Txn.HasLocked(r.rows.Storage(), tablelock.RowExclusive): // the freezing would wait for it for ever
 		return nil, errErasesHistory(p.source, r.view, "Their buckets cannot be frozen, because the transaction has changed the continuous aggregate. Delete the rows first, or apart.")
 	}
-	return &drop{table: p.source, times: times, past: timesUntil(p.source, p.now)}, nil
+	return &drop{table: p.source, times: times, past: timesUntil(p.source, p.now), isPurge: true}, nil
 }
 
 // removesOutliers reports whether all rows were chosen by their values, and most rows of their buckets stay.
@@ -177,6 +176,63 @@ func (p *purge) removesOutliers(ctx context.Context, r counting) (bool, error) {
 	}
 	before, after, err := p.compare(ctx, "count(*)", r.buckets.covering(p.deleted.times(bound.ByOtherColumns).minus(r.frozen).hull()))
 	return 2*after.I >= before.I, err
+}
+
+// agedTimes returns the times of the table's oldest rows, if the transaction has deleted them for their age.
+func (p *purge) agedTimes(ctx context.Context, r *rollup, frozen spans) (spans, error) {
+	times, err := p.oldestTimes(ctx, r, frozen, bound.ByTime)
+	if times == nil && err == nil {
+		if times, err = p.oldestTimes(ctx, r, frozen, bound.ByID); times == nil || err != nil {
+			return nil, err
+		}
+		if areIDs, err := p.comparesIDs(ctx, times.hull()); !areIDs || err != nil {
+			return nil, err
+		}
+	}
+	if err != nil || p.source.UnitUnknown || p.deleted.readsClock() {
+		return times, err
+	}
+	// Rows that lie far before all others come from a wrong clock.
+	places := layout.Of(p.source)
+	last := places.Micros(times.hull().to)
+	next, err := p.Service.aggregate(ctx, p.Txn, p.source, "min("+timeColumn(p.source)+")", timesOf(p.source, addSaturating(last, year), math.MaxInt64))
+	if err != nil || !next.Null && places.Micros(next.I) > addSaturating(last, strayYears*year) {
+		return nil, err
+	}
+	return times, nil
+}
+
+// Deleted rows are strays if the table has no rows from one year to strayYears after them, but has later ones.
+const year, strayYears = 365 * value.Day, 10
+
+// laterRows is how many remaining rows comparesIDs examines in addition to the deleted ones.
+const laterRows = 1000
+
+// comparesIDs reports whether the columns that chose the rows at some times are IDs, whose values each belong to
+// one moment. The name of a user or a device recurs instead.
+func (p *purge) comparesIDs(ctx context.Context, times span) (bool, error) {
+	var names []string
+	for _, i := range p.source.Ordinals(p.deleted.ids()) {
+		if i >= 0 {
+			names = append(names, lex.QuoteIdent(p.source.Columns[i].Name))
+		}
+	}
+	if len(names) == 0 {
+		return true, nil // keeping the buckets loses nothing
+	}
+	_, rows := p.deleted.rowsAround(times)
+	recurs := false
+	err := p.Service.atPresent(ctx, func(present *txn.Txn) error {
+		c := &change{snapshot: snapshot{p.Service, present, p.Service.Catalog.View().In(p.source.Database), 1}}
+		plan, err := c.plan(`SELECT 1 FROM (SELECT %[1]s, %[2]s FROM %[3]s WHERE %[1]s >= $1 ORDER BY 1 LIMIT %[4]d) oldest
+			WHERE (%[2]s) IS NOT NULL GROUP BY %[2]s HAVING min(%[1]s) < max(%[1]s) LIMIT 1`,
+			timeColumn(p.source), strings.Join(names, ", "), nameOf(p.source), rows+laterRows)
+		if err != nil {
+			return err
+		}
+		return c.query(ctx, plan, eachRow(func([]vector.Datum) error { recurs = true; return nil }), vector.IntDatum(times.from))
+	})
+	return !recurs, err
 }
 
 // fewRows is how many rows a test may remove one by one, oldest first, before it fills its table again.
@@ -224,7 +280,7 @@ func (p *purge) oldestTimes(ctx context.Context, r *rollup, frozen spans, choice
 	if isReloaded, err := p.hasAddedRows(ctx, deleted); isReloaded || err != nil {
 		return nil, err
 	}
-	if choice == bound.ByOtherColumns {
+	if choice == bound.ByID {
 		if isOneThing, err := p.endsValue(ctx, span{before.I, after.I - 1}); isOneThing || err != nil {
 			return nil, err
 		}

@@ -90,6 +90,9 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, mod
 			done.KeptFrozen = len(c.now.frozen.intersect(spans{whole})) > 0
 		case Thaw:
 			c.now.frozen = c.now.frozen.minus(spans{whole})
+			if err := c.changePurged(ctx, nil, spans{whole}); err != nil {
+				return err
+			}
 		}
 		return c.invalidate(ctx, whole)
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
-// FrozenRange is a range of whole buckets whose rows cannot be computed from the source any more,
+// FrozenRange is a range of buckets whose rows cannot be computed from the source any more,
 // so that a dump has to carry them. Both ends are included, and are values of the bucket's type.
 type FrozenRange struct {
 	Rollup   schema.ObjectID
@@ -53,8 +53,9 @@ func (s *Service) RestoreFrozen(ctx context.Context, tx *txn.Txn, view *catalog.
 	if err != nil {
 		return err
 	}
+	// The buckets of a time zone may have had other boundaries when they were frozen.
 	times := span{f.From, f.To}
-	if times.empty() || r.buckets.inside(times.intersect(r.buckets.all)) != times {
+	if times.empty() || r.view.Rollup().Bucket.Zone == "" && r.buckets.inside(times.intersect(r.buckets.all)) != times {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "frozen range of continuous aggregate \"%s\" does not consist of whole buckets", r.view.Name)
 	}
 	// A COPY cannot be retried after a conflict, so it locks out the refreshes before it reads the
@@ -67,10 +68,10 @@ func (s *Service) RestoreFrozen(ctx context.Context, tx *txn.Txn, view *catalog.
 		return err
 	}
 	c.now.frozen = c.now.frozen.union(times)
-	if err := c.save(ctx, nil); err != nil {
+	if err := c.invalidate(ctx, r.buckets.covering(times)); err != nil {
 		return err
 	}
-	if err := c.restampDependents(ctx, r, times); err != nil {
+	if err := c.changePurged(ctx, nil, spans{times}); err != nil {
 		return err
 	}
 	return c.removeRows(ctx, spans{times})

@@ -78,16 +78,16 @@ func (r *rollup) inputs() (ids []schema.TableID) {
 
 // readState returns the stored state as the transaction's statement sees it.
 func (r *rollup) readState(ctx context.Context, tx *txn.Txn) (state, error) {
-	record, err := r.readRecord(ctx, tx)
+	record, err := r.readRecord(ctx, tx, stateKey)
 	if record == nil || err != nil {
 		return state{}, err
 	}
 	return decodeState(record)
 }
 
-// readRecord returns the row of the state table, or nil if there is none.
-func (r *rollup) readRecord(ctx context.Context, tx *txn.Txn) (_ []byte, err error) {
-	scan, err := tx.Scan(ctx, read.Spec{Table: r.state, Columns: []int{1}, Key: []vector.Datum{vector.IntDatum(stateKey)}})
+// readRecord returns a row of the state table, or nil if there is none.
+func (r *rollup) readRecord(ctx context.Context, tx *txn.Txn, key int64) (_ []byte, err error) {
+	scan, err := tx.Scan(ctx, read.Spec{Table: r.state, Columns: []int{1}, Key: []vector.Datum{vector.IntDatum(key)}})
 	if err != nil {
 		return nil, err
 	}

@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// stateKey is the primary key of the row of a state table.
-	stateKey = 1
+	// stateKey and purgedKey are the primary keys of the rows of a state table. Earlier releases wrote the key 2.
+	stateKey, purgedKey = 1, 3
 	// maxAttempts bounds how often one transaction is tried. Each conflict means that another refresh
 	// has made progress.
 	maxAttempts = 100
@@ -191,11 +191,15 @@ func (c *change) runOver(ctx context.Context, plan physical.Node, times spans) e
 }
 
 func (c *change) writeState(ctx context.Context, r *rollup, s *state) error {
-	plan, err := c.plan("INSERT INTO %s VALUES (%d, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", nameOf(r.state), stateKey)
+	return c.writeRecord(ctx, r, stateKey, s.encode())
+}
+
+func (c *change) writeRecord(ctx context.Context, r *rollup, key int, record []byte) error {
+	plan, err := c.plan("INSERT INTO %s VALUES (%d, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", nameOf(r.state), key)
 	if err != nil {
 		return err
 	}
-	return c.run(ctx, plan, vector.StringDatum(string(s.encode())))
+	return c.run(ctx, plan, vector.StringDatum(string(record)))
 }
 
 // restampDependents stores the state, as of the snapshot, of every continuous aggregate that is

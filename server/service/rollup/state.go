@@ -9,7 +9,7 @@ import (
 )
 
 // state says which stored rows of a continuous aggregate a reader may use. Its spans consist of
-// whole buckets. The zero value, which goes with an empty state table, allows none.
+// whole buckets, as they were when it was stored. The zero value, which goes with an empty state table, allows none.
 type state struct {
 	// At the timestamp at, the stored rows of the times in current equalled the defining query.
 	at      schema.Timestamp

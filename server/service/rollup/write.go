@@ -59,13 +59,13 @@ func (w Writer) Admit(ctx context.Context, id schema.ObjectID, rows vector.Rows,
 	if err != nil {
 		return err
 	}
-	removed, ok := c.bucketsIn(old, rows)
+	removed, ok := c.bucketsIn(old, rows, c.now.frozen)
 	if !ok || len(removed.minus(c.now.frozen)) > 0 {
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "cannot change a bucket of continuous aggregate \"%s\" that is not frozen", c.view.Name).
 			WithDetail("The bucket is computed from the rows of its source.").
 			WithHint("Change those rows, or restrict the statement to the buckets whose source rows have been dropped.")
 	}
-	gained, ok := c.bucketsIn(added, rows)
+	gained, ok := c.bucketsIn(added, rows, removed)
 	if !ok {
 		return sqlerr.New(sqlerr.CheckViolation, "new row for continuous aggregate \"%s\" does not have the start of a bucket", c.view.Name)
 	}
@@ -84,17 +84,22 @@ func (w Writer) Admit(ctx context.Context, id schema.ObjectID, rows vector.Rows,
 }
 
 // bucketsIn returns the buckets that begin at the values of a column, which may be nil. It fails for any other value.
-func (c *change) bucketsIn(column *vector.Vector, rows vector.Rows) (list spans, ok bool) {
+// A value in known stands only for itself, because a frozen row may be older than the present boundaries of buckets.
+func (c *change) bucketsIn(column *vector.Vector, rows vector.Rows, known spans) (list spans, ok bool) {
 	if column == nil {
 		return nil, true
 	}
 	seen := map[int64]bool{}
 	for _, row := range rows.Selection() {
-		at := vector.At(column, int(row))
-		if at.Null || !seen[at.I] && c.buckets.first(at.I) != at.I {
+		switch at := vector.At(column, int(row)); {
+		case at.Null:
 			return nil, false
-		}
-		if !seen[at.I] {
+		case seen[at.I]:
+		case known.contains(at.I):
+			seen[at.I], list = true, append(list, span{at.I, at.I})
+		case c.buckets.first(at.I) != at.I:
+			return nil, false
+		default:
 			seen[at.I], list = true, append(list, span{at.I, c.buckets.last(at.I)})
 		}
 	}

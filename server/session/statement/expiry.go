@@ -100,7 +100,7 @@ func (r *Runner) beginWithoutExpired(ctx context.Context, st *Statement) (*Plan,
 	if err != nil || !p.DDL {
 		return p, err
 	}
-	if err := r.checkTruncate(ctx, p); err != nil {
+	if err := r.beforeTruncate(ctx, p); err != nil {
 		return nil, err
 	}
 	tables := r.tablesToPurge(p)

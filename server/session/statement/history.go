@@ -2,6 +2,7 @@ package statement
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/txn"
@@ -18,7 +19,7 @@ import (
 func (r *Runner) bypass() txn.Bypass {
 	// A dump may have raw rows in frozen buckets, which count them already.
 	v := r.Vars.Values()
-	return txn.Bypass{Inserts: v.DiscardsLateRows || v.IsRestore, Deletes: v.ErasesHistory}
+	return txn.Bypass{Inserts: v.DiscardsLateRows || v.IsRestore, Deletes: v.ErasesHistory, Gates: r.Tx.gates}
 }
 
 // mayExceedQuota lets the owner of a table load a dump of it, which may have been taken while the table was full.
@@ -64,7 +65,7 @@ func (r *Runner) keepHistory(ctx context.Context) error {
 	kept, err := r.rollupWriter().KeepHistory(ctx, r.Tx.deletions)
 	for _, o := range kept {
 		notice := sqlerr.New(sqlerr.SuccessfulCompletion, "continuous aggregate \"%s\" keeps the buckets of the deleted old rows", o.Name).
-			WithHint("To erase them, call refresh_continuous_aggregate with thaw => true, or run SET fasti.erase_history = on before deleting.")
+			WithHint("To erase them, call refresh_continuous_aggregate with thaw => true, TRUNCATE the table, or run SET fasti.erase_history = on before deleting.")
 		notice.Severity = "NOTICE"
 		r.Notice(notice)
 	}
@@ -74,8 +75,9 @@ func (r *Runner) keepHistory(ctx context.Context) error {
 	return err
 }
 
-// checkTruncate refuses a TRUNCATE that would erase the buckets before the start_offset of a refresh policy.
-func (r *Runner) checkTruncate(ctx context.Context, p *Plan) error {
+// beforeTruncate refuses a TRUNCATE that would erase the buckets before the start_offset of a refresh policy.
+// Otherwise it thaws the buckets that purges have frozen.
+func (r *Runner) beforeTruncate(ctx context.Context, p *Plan) error {
 	var tables []*schema.Table
 	switch n := p.Plan.(type) {
 	case *physical.Truncate:
@@ -85,15 +87,37 @@ func (r *Runner) checkTruncate(ctx context.Context, p *Plan) error {
 			tables = n.Change.Tables
 		}
 	}
-	for i := 0; i < len(tables) && !r.bypass().Deletes; i++ {
+	for _, t := range tables {
 		if err := r.Identity.Authorize(p.Prepared); err != nil { // the refusal tells that there are old rows
 			return err
 		}
-		if err := r.Engine.Rollups.CheckTruncate(ctx, tables[i]); err != nil {
+		if !r.bypass().Deletes {
+			if err := r.Engine.Rollups.CheckTruncate(ctx, t); err != nil {
+				return err
+			}
+		}
+		if err := r.thawPurged(ctx, p, t); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (r *Runner) thawPurged(ctx context.Context, p *Plan, t *schema.Table) error {
+	if hasPurged, err := r.Engine.Rollups.HasPurged(ctx, t); !hasPurged || err != nil {
+		return err
+	}
+	if err := r.writable(p); err != nil {
+		return err
+	}
+	if _, err := r.Tx.TxnAtSnapshot(ctx); err != nil {
+		return err
+	}
+	gate, err := r.rollupWriter().ThawPurged(ctx, t)
+	gates := map[schema.TableID]txn.Gate{}
+	maps.Copy(gates, r.Tx.gates)
+	gates[t.ID], r.Tx.gates = gate, gates
+	return err
 }
 
 // inheritCreation lets the slices of the hypertables that a change has rewritten keep their creation times.

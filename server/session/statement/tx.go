@@ -111,6 +111,8 @@ type txState struct {
 	claims rollup.Claims
 	// deletions describes the rows that it has deleted from the sources of continuous aggregates.
 	deletions rollup.Deletions
+	// gates has its own gates for the sources whose buckets its TRUNCATE has thawed. Savepoints share the map.
+	gates map[schema.TableID]txn.Gate
 	// examined is the last plan that has deleted such a row, and readsClock says that it reads the present.
 	examined   *planner.Prepared
 	readsClock bool
@@ -139,6 +141,7 @@ type savepoint struct {
 	endings   kept.Endings
 	samples   *statistics.Pending
 	deletions rollup.Deletions
+	gates     map[schema.TableID]txn.Gate
 	// statement is the number of the one that made it, in its transaction.
 	statement int
 	// cursors is how many cursors the session had declared.
@@ -466,7 +469,7 @@ func (tx *Transaction) newSavepoint() savepoint {
 	p := savepoint{
 		saved: r.Vars.Save(), keys: tx.foreign.Save(), events: tx.triggers.Save(), notify: r.Notifications.Mark(), statement: tx.statements,
 		readOnly: tx.readOnly, drops: slices.Clone(tx.drops), cursors: r.host.DeclaredCursors(), definitions: r.memory.definitions,
-		samples: tx.samples, endings: tx.endings, deletions: tx.deletions.Save(),
+		samples: tx.samples, endings: tx.endings, deletions: tx.deletions.Save(), gates: tx.gates,
 	}
 	if tx.catalog != nil {
 		p.catalog = tx.catalog.Point
@@ -491,6 +494,7 @@ func (tx *Transaction) undoSince(p *savepoint) (catalogChanged bool) {
 	tx.foreign.Restore(p.keys)
 	tx.triggers.Restore(p.events)
 	tx.drops, tx.samples, tx.endings, tx.deletions = slices.Clone(p.drops), p.samples, p.endings, p.deletions
+	tx.gates = p.gates
 	r.Notifications.RollbackTo(p.notify)
 	return catalogChanged
 }
