@@ -86,6 +86,7 @@ func TestPurgeNeedsTimeOrIDs(t *testing.T) {
 		"DELETE FROM r WHERE usr IN ('ann', 'bob')",
 		"DELETE FROM r WHERE team = ANY ('{ann,bob}')",
 		"DELETE FROM r WHERE team <> 'cy' AND id > 0",
+		"ALTER TABLE r ADD doc json\nUPDATE r SET doc = to_json(usr)\nDELETE FROM r WHERE doc::text IN ('\"ann\"', '\"bob\"')",
 		"CREATE TABLE gone AS SELECT unnest('{ann,bob}'::text[]) AS name\nDELETE FROM r USING gone WHERE team = name",
 		"DELETE FROM r WHERE id IN (SELECT id FROM r ORDER BY id LIMIT 96)",
 		"DELETE FROM r WHERE id = ANY (ARRAY(SELECT id FROM r WHERE usr <> 'cy'))",
@@ -130,9 +131,16 @@ func TestTruncateThawsPurgedBuckets(t *testing.T) {
 		"CREATE MATERIALIZED VIEW w WITH (timescaledb.continuous) AS SELECT time_bucket('1 week', day), sum(sum) FROM c GROUP BY 1\n" +
 			"TRUNCATE r\n" + lateVisit + "\nSELECT sum(sum) FROM w -- 1",
 		"DELETE FROM r\nSELECT add_continuous_aggregate_policy('c', interval '3 days', NULL, interval '1 hour')\nTRUNCATE r" + sums + "0 96",
+		"DELETE FROM r\nCREATE MATERIALIZED VIEW w WITH (timescaledb.continuous) AS SELECT time_bucket('1 week', day), sum(sum) FROM c GROUP BY 1\n" +
+			"SELECT add_continuous_aggregate_policy('w', interval '30 days', NULL, interval '1 hour')\nTRUNCATE r\nSELECT sum(sum) FROM w -- 96",
 	} {
 		script(t, conn, visits+"DELETE FROM r WHERE id <= 96\n"+lines)
 	}
+	// What a start_offset has frozen outlives its policy.
+	script(t, conn, visits+`SELECT add_continuous_aggregate_policy('c', interval '3 days', NULL, interval '1 hour')
+		DELETE FROM r WHERE id <= 96
+		SELECT remove_continuous_aggregate_policy('c')
+		TRUNCATE r`+sums+"0 96")
 }
 
 // A purge waits for a late row that has passed the gate, so that the frozen bucket counts it.

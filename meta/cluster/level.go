@@ -68,6 +68,8 @@ const (
 	LevelSenderMappings = 17
 	// LevelTableZones lets a table record the time zone of its local times. An earlier release would forget that zone.
 	LevelTableZones = 17
+	// LevelPurgeRecords lets a continuous aggregate record the buckets that TRUNCATE may thaw. An earlier release would not update that record.
+	LevelPurgeRecords = 17
 	// LevelNotifyTurns lets commits with notifications take their turns at the manager. An earlier release lacks those requests.
 	LevelNotifyTurns = 17
 	// LevelResourceLabels adds the label otel_resource to series. An earlier release would store the same counters in other series.

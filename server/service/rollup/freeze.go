@@ -90,8 +90,8 @@ type drop struct {
 	// past is the times whose buckets are history. Later buckets are yet to get their rows, so they are
 	// not frozen, and follow the source as after a DELETE.
 	past span
-	// isPurge says that the table loses deleted rows instead.
-	isPurge bool
+	// erasable has the buckets that a later TRUNCATE may thaw again. Only a purge has any.
+	erasable spans
 }
 
 func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID, now int64) *drop {
@@ -228,15 +228,12 @@ func (c *change) freeze(ctx context.Context, d *drop, own bool) error {
 	if !own {
 		stale = final.minus(c.now.current).minus(c.now.frozen)
 	}
-	purged, dropped := spans(nil), final
-	if d.isPurge {
-		purged, dropped = final.minus(c.now.frozen), nil
-	}
+	purged := final.minus(c.now.frozen).intersect(d.erasable)
 	c.now.frozen, c.now.current = c.now.frozen.union(final...), c.now.current.minus(unfinished)
 	if err := c.save(ctx, stale); err != nil {
 		return err
 	}
-	if err := c.changePurged(ctx, purged, dropped); err != nil {
+	if err := c.changePurged(ctx, purged, final.minus(d.erasable)); err != nil {
 		return err
 	}
 	// The record of changes goes with the slices, so the levels above must take note of them now.

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/sql/syntax/lex"
@@ -166,7 +167,12 @@ func (p *purge) dropFor(ctx context.Context, r counting, oldest spans) (*drop, e
 	case p.Txn.HasLocked(r.rows.Storage(), tablelock.RowExclusive): // the freezing would wait for it for ever
 		return nil, errErasesHistory(p.source, r.view, "Their buckets cannot be frozen, because the transaction has changed the continuous aggregate. Delete the rows first, or apart.")
 	}
-	return &drop{table: p.source, times: times, past: timesUntil(p.source, p.now), isPurge: true}, nil
+	d := &drop{table: p.source, times: times, past: timesUntil(p.source, p.now)}
+	// An earlier release would leave the record of the purge in place when it drops or thaws those times.
+	if p.Service.Cluster.View().Level() >= cluster.LevelPurgeRecords {
+		d.erasable = p.known.Load().unsettled(r.rollup, p.now)
+	}
+	return d, nil
 }
 
 // removesOutliers reports whether all rows were chosen by their values, and most rows of their buckets stay.
@@ -220,13 +226,14 @@ func (p *purge) comparesIDs(ctx context.Context, times span) (bool, error) {
 	if len(names) == 0 {
 		return true, nil // keeping the buckets loses nothing
 	}
+	texts := strings.Join(names, "::text, ") + "::text" // some types, such as json, cannot be grouped
 	_, rows := p.deleted.rowsAround(times)
 	recurs := false
 	err := p.Service.atPresent(ctx, func(present *txn.Txn) error {
 		c := &change{snapshot: snapshot{p.Service, present, p.Service.Catalog.View().In(p.source.Database), 1}}
 		plan, err := c.plan(`SELECT 1 FROM (SELECT %[1]s, %[2]s FROM %[3]s WHERE %[1]s >= $1 ORDER BY 1 LIMIT %[4]d) oldest
-			WHERE (%[2]s) IS NOT NULL GROUP BY %[2]s HAVING min(%[1]s) < max(%[1]s) LIMIT 1`,
-			timeColumn(p.source), strings.Join(names, ", "), nameOf(p.source), rows+laterRows)
+			WHERE (%[2]s) IS NOT NULL GROUP BY %[5]s HAVING min(%[1]s) < max(%[1]s) LIMIT 1`,
+			timeColumn(p.source), strings.Join(names, ", "), nameOf(p.source), rows+laterRows, texts)
 		if err != nil {
 			return err
 		}

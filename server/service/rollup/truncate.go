@@ -33,6 +33,16 @@ func (c *change) changePurged(ctx context.Context, added, removed spans) error {
 	return c.writeRecord(ctx, c.rollup, purgedKey, record)
 }
 
+// unsettled returns the buckets of r that lie after the start_offset of every refresh policy on its source.
+// The policies of other continuous aggregates count, because those above r compute their history from its buckets.
+func (k *limits) unsettled(r *rollup, now int64) spans {
+	from := int64(math.MinInt64)
+	for i := range k.list {
+		from = max(from, k.list[i].settledUntil(now))
+	}
+	return spans{}.union(r.buckets.inside(timesOf(r.source, from, math.MaxInt64)))
+}
+
 // HasPurged reports whether a purge has frozen buckets of a continuous aggregate on t.
 func (s *Service) HasPurged(ctx context.Context, t *schema.Table) (bool, error) {
 	g := s.gateOf(t.ID)
@@ -66,7 +76,7 @@ func (w Writer) ThawPurged(ctx context.Context, t *schema.Table) (txn.Gate, erro
 		if err != nil {
 			return nil, err
 		}
-		purged = purged.intersect(spans{}.union(c.buckets.inside(timesOf(t, l.settledUntil(w.Service.present(t)), math.MaxInt64))))
+		purged = purged.intersect(shared.known.Load().unsettled(c.rollup, w.Service.present(t)))
 		c.now.frozen = c.now.frozen.minus(purged)
 		if err := c.invalidate(ctx, c.buckets.all); err != nil {
 			return nil, err
