@@ -171,7 +171,7 @@ func TestDropMergedSlices(t *testing.T) {
 	w.same(`CREATE FUNCTION @.twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN 2 * n; END';
 		CREATE FUNCTION @.refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''fired''; END';
 		CREATE TRIGGER refuse BEFORE DELETE ON @.t FOR EACH ROW EXECUTE FUNCTION @.refuse();
-		CREATE UNIQUE INDEX ON @.t (@.twice(n), at)`, layouts[0].indexes, fill,
+		ALTER TABLE @.t SET (time_zone = 'UTC'); CREATE UNIQUE INDEX ON @.t (@.twice(n), at)`, layouts[0].indexes, fill,
 		"CREATE MATERIALIZED VIEW @.hours WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', at) AS hour, sum(n) FROM @.t GROUP BY 1")
 	w.vacuumUntil(7)
 	state := []string{digest, "SELECT show_chunks('@.t')", "SELECT * FROM @.hours ORDER BY 1", queries[len(queries)-1]}

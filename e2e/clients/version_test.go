@@ -128,7 +128,7 @@ func TestDumpOfMemberships(t *testing.T) {
 		SET ROLE boss; GRANT top TO deputy WITH ADMIN OPTION; SET ROLE deputy; GRANT top TO clerk`)
 	old := []string{"--roles-only", "--dbname", first}
 	require.Contains(t, printed(t, "", fastitest.Postgres15Program("pg_dumpall"), old...), "GRANT top TO clerk")
-	restore(t, first, "GRANT top TO clerk WITH INHERIT TRUE, SET FALSE; GRANT pg_maintain TO boss")
+	restore(t, first, "SET ROLE deputy; GRANT top TO clerk WITH INHERIT TRUE, SET FALSE; RESET ROLE; GRANT pg_maintain TO boss")
 	out, err := fastitest.Command(t, fastitest.Postgres15Program("pg_dumpall"), old...).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "server version mismatch")

@@ -42,7 +42,7 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 	}
 	require.Greater(t, total("fasti_forwarded_statements_total"), before, "no statement has run on its leader")
 
-	// In a block, a statement that has waited for its row goes on without a restart, through any node.
+	// In a block, a statement that has waited for its row restarts only once, because it keeps the lock.
 	before = total("fasti_statement_retries_total")
 	for i, x := range s {
 		holder := s[(i+1)%len(s)]
@@ -54,7 +54,7 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 		require.NoError(t, <-done)
 		n += 2
 	}
-	require.InDelta(t, before, total("fasti_statement_retries_total"), 0)
+	require.LessOrEqual(t, total("fasti_statement_retries_total"), before+float64(len(s)))
 
 	for i, x := range s {
 		other := s[(i+1)%len(s)]

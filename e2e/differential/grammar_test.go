@@ -72,6 +72,12 @@ func TestSentences(t *testing.T) {
 	}
 }
 
+// isListedGap reports whether a statement has met a part of PostgreSQL 18 that the manual lists as missing.
+func isListedGap(sql string, got *result) bool {
+	return strings.HasSuffix(got.message, "is only supported in to_char") || // TZ and OF in to_timestamp
+		strings.Contains(sql, "inf") && (lacksInfiniteInterval(got) || callOfAge.MatchString(sql))
+}
+
 // compareSentence is compareResults for a statement whose types only the answer tells. Which
 // of several mistakes a statement is refused for is open, and whether PostgreSQL meets what
 // it has not implemented.
@@ -81,8 +87,7 @@ func compareSentence(sql string, want, got *result) verdict {
 		return same
 	case want.code == sqlerr.FeatureNotSupported:
 		return undefined
-	case strings.HasSuffix(got.message, "is only supported in to_char"), // TZ and OF in to_timestamp
-		strings.Contains(sql, "inf") && (lacksInfiniteInterval(got) || callOfAge.MatchString(sql)):
+	case isListedGap(sql, got):
 		return listed
 	}
 	q := output{sql: sql, unsure: true}

@@ -40,7 +40,11 @@ func TestPrepared(t *testing.T) {
 				}
 				sql, values := parametrize(r, sql)
 				want, got := prepare(t, theirs, sql, values), prepare(t, ours, sql, values)
-				if reason := got.differs(&want, name == "expressions"); reason != "" {
+				var failure result
+				if got.failed != nil {
+					failure = result{code: got.failed.Code, message: got.failed.Message}
+				}
+				if reason := got.differs(&want, name == "expressions"); reason != "" && !isListedGap(fmt.Sprint(sql, values), &failure) {
 					if differences++; differences > 40 {
 						return
 					}

@@ -194,7 +194,10 @@ func (c troupe) followerDropsTable() {
 		c.net.stall(c.follower.id, 500*time.Millisecond)
 		require.NoError(c.t, b.roles.catalog.As(by.Coordinator).DropTable(by.ctx, r.table.ID))
 		require.NoError(c.t, b.roles.oracle.Announce(by.ctx, b.roles.catalog.View().Rev()))
-		require.NoError(c.t, c.group.DropTable(by.ctx, r.table.Storage()))
+		if err := c.group.DropTable(by.ctx, r.table.Storage()); err != nil {
+			require.False(c.t, c.isUndisturbed(), "%v", err)
+			return r.rollBack(nil)
+		}
 		time.Sleep(200 * time.Millisecond) // until a heartbeat has told the follower
 		require.ErrorIs(c.t, r.statement(1, readAll), txn.ErrTableGone)
 		return r.rollBack(nil)

@@ -74,7 +74,9 @@ func (w *world) leaveManager() {
 	for id := schema.GroupID(1); id <= w.groups; id++ {
 		if replicas, _ := w.members(id); replicas[0].id != w.manager().id {
 			for _, u := range w.units() {
-				require.NoError(w.t, w.move(u, id))
+				if u.Group != id { // after a change of the manager, the table may be there already
+					require.NoError(w.t, w.move(u, id))
+				}
 			}
 			return
 		}

@@ -26,7 +26,7 @@ func TestLoansConsiderEveryField(t *testing.T) {
 
 		"catalog": prevents, "drops": prevents, "samples": prevents, "behind": prevents, "foreign": prevents, "triggers": prevents,
 		// These are set only with a change of the catalog, a strong table lock, or a snapshot that the transaction keeps.
-		"validated": prevents, "endings": prevents, "claims": prevents, "asOf": prevents, "first": prevents, "backup": prevents,
+		"validated": prevents, "endings": prevents, "claims": prevents, "asOf": prevents, "first": prevents, "backup": prevents, "gates": prevents,
 		// A worker hands a statement back to its origin before it would record a deletion in these.
 		"deletions": prevents, "examined": prevents, "readsClock": prevents, "onDelete": prevents,
 
