@@ -147,7 +147,7 @@ func measureMachines(t *testing.T, nodes int, workloads []crowdWorkload) (result
 		load := crowd{w.name, machineClients, 30 * time.Second, w.round}
 		warm := *machinesWarm
 		if nodes == 1 { // it only has to fill its caches
-			warm /= 6
+			warm /= 3
 		}
 		require.NoError(t, load.run(t, dsns, warm).failure, w.name)
 		var used []time.Duration

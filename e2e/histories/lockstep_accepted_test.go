@@ -142,6 +142,13 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "the `COMMIT` of a transaction with DDL waits for the other writers of the tables in which it has locked rows",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return *nodeCount > 1 && d.isAbout(`^COMMIT`) && (d.got() == waits || d.got() == "ERROR 55P03") &&
+				d.isInTransaction(d.session(), `^(ALTER|CREATE|COMMENT|TRUNCATE)`) && d.isInTransaction(d.session(), ` FOR (UPDATE|NO|SHARE|KEY)`)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "Its DDL fails with 40001 if another transaction has written the table since.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			return d.level(d.session()) != "" && d.isAbout(`^(ALTER TABLE|CREATE INDEX|TRUNCATE)`) && d.got() == "ERROR 40001" && d.hasOverlappedCommit()
