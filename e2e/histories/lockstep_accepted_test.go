@@ -145,7 +145,18 @@ var acceptedDifferences = []acceptedDifference{
 		page: "transactions.md", sentence: "the `COMMIT` of a transaction with DDL waits for the other writers of the tables in which it has locked rows",
 		applies: func(_ *lockStep, d *divergence) bool {
 			return *nodeCount > 1 && d.isAbout(`^COMMIT`) && (d.got() == waits || d.got() == "ERROR 55P03") &&
-				d.isInTransaction(d.session(), `^(ALTER|CREATE|COMMENT|TRUNCATE)`) && d.isInTransaction(d.session(), ` FOR (UPDATE|NO|SHARE|KEY)`)
+				d.isInTransaction(d.session(), `^(ALTER|CREATE|COMMENT|TRUNCATE)`) && d.isInTransaction(d.session(), ` FOR (UPDATE|NO|SHARE|KEY)|UPDATE.*counted\(`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "`CREATE INDEX` conflicts with a lock in `SHARE` mode, and with another `CREATE INDEX` on the same table.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			const index, share = `^CREATE INDEX`, `^LOCK.* IN SHARE MODE`
+			conflicts := func(other string) bool {
+				hasIndex := d.isInTransaction(other, index)
+				return other != d.session() && (d.isAbout(index) && (hasIndex || d.isInTransaction(other, share)) || d.isAbout(share) && hasIndex)
+			}
+			return (d.got() == waits || d.got() == "ERROR 55P03") && slices.ContainsFunc(sessionNames, conflicts)
 		},
 	},
 	{
