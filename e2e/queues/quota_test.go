@@ -160,7 +160,7 @@ func TestQuotaDoesNotDrift(t *testing.T) {
 	const long, size = "repeat(md5(i::text), 500)", "SELECT sum(bytes) FROM fasti.shards WHERE table_name = 'messages'"
 	for _, layout := range []string{"PRIMARY KEY (id))", "PRIMARY KEY (id, at))", "CHECK (id <> 0))"} {
 		exec(t, conn, "DROP TABLE IF EXISTS messages; CREATE TABLE messages (id int, at timestamptz NOT NULL, owner text, body text, "+layout+
-			" WITH (max_size = '50MB', partitions = 1)")
+			" WITH (max_size = '50MB', partitions = 1); CREATE INDEX ON messages (owner, at); CREATE UNIQUE INDEX ON messages ((-id))")
 		exec(t, conn, "INSERT INTO messages SELECT -i, '2025-01-01', NULL, CASE WHEN i < 5 THEN "+long+" ELSE 'x' END FROM generate_series(1, 500) i")
 		var before int64
 		require.NoError(t, conn.QueryRow(t.Context(), size).Scan(&before))
@@ -189,4 +189,18 @@ func TestBacklogOfManyValues(t *testing.T) {
 	exec(t, conn, "INSERT INTO messages SELECT i, i, now() - i * 7919 % 30011 * interval '1 s' FROM generate_series(1, 30000) i")
 	expect(t, conn, `SELECT count(*), array_agg(due_by ORDER BY oldest_due) = ARRAY(SELECT tenant::text FROM messages ORDER BY at LIMIT 10000)
 		FROM fasti.queues WHERE NOT is_total`, "(10000,t)")
+}
+
+// A table without rows takes a message, whatever its size has come to.
+func TestEmptyTableIsNeverFull(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
+	exec(t, conn, "CREATE TABLE messages (at timestamptz NOT NULL DEFAULT now(), body text); CREATE UNIQUE INDEX once ON messages (body)")
+	exec(t, conn, "INSERT INTO messages (body) SELECT md5(i::text) FROM generate_series(1, 1000) i")
+	exec(t, conn, "DROP INDEX once; ALTER TABLE messages SET (max_size = '10kB')")
+	awaitSend(t, conn, "53400")
+	exec(t, conn, "DELETE FROM messages")
+	exec(t, conn, "ANALYZE") // publishes the sizes
+	exec(t, conn, send)
 }

@@ -319,6 +319,10 @@ func (w *table) putEntry(l *writebuf.Buffer, shard schema.ShardID, kind mvcc.Wri
 	}
 	before := ws.Len()
 	ws.Begin(shard, w.seenAt(check))
+	// The replicas would count the value too, which the entry's tombstone cannot free, because it has only the key.
+	if kind.HasValue() && w.statesSizes() {
+		ws.NoteGrowth(int64(keys.RowOffset + len(key) + keys.VersionLen))
+	}
 	ws.AddEntry(kind, check, key, value)
 	return l.Wrote(ws, before)
 }

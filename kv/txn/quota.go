@@ -39,7 +39,7 @@ func (t *Txn) checkQuota(tbl *schema.Table, b *vector.Batch) error {
 // isFull reports whether a table has reached its MaxSize and the transaction is not exempt. It asks no
 // other node. The size is what the leaders have last published, plus what the transaction has added.
 func (t *Txn) isFull(tbl *schema.Table) bool {
-	_, size, _ := t.db.opts.Cluster.View().TableRows(tbl.Storage())
+	size := t.db.opts.Cluster.View().QuotaBytes(tbl.Storage())
 	return size+t.added[tbl.Storage()] >= tbl.MaxSize && (t.IsExempt == nil || !t.IsExempt(tbl))
 }
 

@@ -324,6 +324,15 @@ func (v *View) TableRows(table schema.TableID) (rows, bytes int64, ok bool) {
 	return rows, bytes, ok
 }
 
+// QuotaBytes returns the size that counts against a table's MaxSize. A table without rows has none, although
+// its shards may still count the entries of a dropped index.
+func (v *View) QuotaBytes(table schema.TableID) int64 {
+	if rows, bytes, _ := v.TableRows(table); rows > 0 {
+		return bytes
+	}
+	return 0
+}
+
 // reset makes the view of everything; see etcd.Feed.
 func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	return applyAll(&View{}, rev, func(yield func(etcd.Event) bool) {

@@ -68,7 +68,7 @@ func (d *Direct) CheckTimes(ctx context.Context, t *schema.Table) (func(int64) e
 
 // CheckQuota returns the error of an insert into t if t has reached its max_size.
 func (d *Direct) CheckQuota(t *schema.Table) error {
-	if _, size, _ := d.s.runner.Engine.Cluster.View().TableRows(t.Storage()); t.MaxSize > 0 && size >= t.MaxSize {
+	if t.MaxSize > 0 && d.s.runner.Engine.Cluster.View().QuotaBytes(t.Storage()) >= t.MaxSize {
 		return d.s.runner.Translate(&txn.QuotaError{Table: t})
 	}
 	return nil

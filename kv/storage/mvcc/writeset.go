@@ -116,7 +116,7 @@ func (w *WriteSet) AddEntry(k WriteKind, c Check, key, value []byte) {
 const growthOp = 0x0e
 
 // NoteGrowth says by how many bytes the next writes lengthen the rows that they replace, which the replicas
-// cannot tell without reading those. Before an insert or a delete, it is the whole change of size by that one
+// cannot tell without reading those. Before an insert, a delete or an entry, it is the whole change of size by that one
 // write, which needs cluster.LevelRowSizes. The caller must then add a write to the open block.
 func (w *WriteSet) NoteGrowth(bytes int64) {
 	if bytes != 0 {
