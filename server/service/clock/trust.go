@@ -46,7 +46,8 @@ type trust struct {
 	doubted, since int64
 }
 
-// beginTrust believes the clock at the start, unless it is far beyond the time at which the node ran last.
+// beginTrust believes the clock at the start, unless it is far from the time at which the node ran last. A machine
+// without a battery clock starts in 1970, and its step to the present must not count as one of decades.
 func (c *Clock) beginTrust() {
 	now, last, t := c.own(), c.opts.Last, &c.trust
 	t.doubted = c.atBase(now)
@@ -59,7 +60,7 @@ func (c *Clock) beginTrust() {
 			t.since = -last.Doubted.Microseconds()
 		}
 	}
-	if !last.Trusted.IsZero() && now.Sub(last.Trusted) > maxDowntime {
+	if !last.Trusted.IsZero() && now.Sub(last.Trusted).Abs() > maxDowntime {
 		t.belief.Store(&belief{c.atBase(last.Trusted), last.Skipped.Microseconds()})
 	} else {
 		t.belief.Store(&belief{t.doubted, last.Skipped.Microseconds()})

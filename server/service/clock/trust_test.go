@@ -88,3 +88,18 @@ func TestProbationOutlastsRuns(t *testing.T) {
 		require.Equal(t, weekend+year, doubtAfter(year))
 	})
 }
+
+// A machine without a battery clock starts in the past. The step back to the present is only as long as its downtime.
+func TestStartWithUnsetClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var offset time.Duration
+		o := Options{Own: func() time.Time { return time.Now().Add(offset) }, Others: func() []schema.NodeID { return nil }}
+		o.Last, offset = New(o).Memory(), -20*year
+		time.Sleep(time.Minute)
+		c := New(o)
+		c.Review()
+		require.Equal(t, offset, time.Until(c.Trusted()))
+		offset = 0
+		require.Equal(t, time.Minute, c.Review())
+	})
+}
