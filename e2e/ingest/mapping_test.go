@@ -43,6 +43,35 @@ func TestMapping(t *testing.T) {
 		c.exec("CREATE TABLE second (LIKE first INCLUDING ALL); INSERT INTO second TABLE first")
 		require.Contains(c.t, c.post(400, inSeconds, "second v=2 1"), "other tags")
 	})
+	run("tags that no record names", func(c client) {
+		c.exec(`CREATE TABLE loaded (time timestamptz PRIMARY KEY, room text, rack int, v float8 NOT NULL, w float8, n int); CREATE INDEX ON loaded (rack);
+			INSERT INTO loaded VALUES (to_timestamp(1), 'a', NULL, 1), (to_timestamp(2), NULL, 7, 1);
+			INSERT INTO loaded VALUES (to_timestamp(3), NULL, NULL, 1, NULL, 7)`)
+		require.Contains(c.t, c.post(400, inSeconds, "loaded v=2 1\nloaded v=2 2\nloaded v=2 3"), "stored=1 dropped=2")
+		require.Contains(c.t, c.post(400, inSeconds, "loaded w=3 1\nloaded w=3 3"), "stored=1 dropped=1")
+		c.exec("ALTER TABLE loaded SET (field_columns = 'v, w, rack')")
+		c.post(204, inSeconds, "loaded v=4 2")
+		c.expect("SELECT v, w FROM loaded ORDER BY time", "1|", "4|", "2|3")
+	})
+	run("a retention policy writes first", func(c client) {
+		c.post(204, inSeconds+"&db=public&rp=week", "kept v=1 1")
+		c.post(204, inSeconds+"&db=public", "kept v=2 1")
+		c.post(204, inSeconds+"&db=public&rp=week", "kept v=3 2")
+		c.post(204, inSeconds+"&bucket=public/autogen", "kept v=4 2")
+		c.expect(`SELECT a.v, b.v FROM kept a FULL JOIN "public.kept" b USING (time) ORDER BY time`, "1|2", "3|4")
+		c.exec("CREATE TABLE copied (LIKE kept INCLUDING ALL)")
+		c.post(204, inSeconds+"&db=public&rp=week", "copied v=1 1")
+		c.post(204, inSeconds+"&db=public", "copied v=2 2")
+		c.expect("SELECT sum(v) FROM copied", "3")
+	})
+	run("tenants claim no table", func(c client) {
+		c.exec(`CREATE TABLE tenants (time timestamptz, name text, v float8, PRIMARY KEY (name, time)); CREATE ROLE ann LOGIN; CREATE ROLE bob LOGIN;
+			GRANT ALL ON tenants TO ann, bob; ALTER TABLE tenants ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON tenants USING (name = current_user)`)
+		c.post(403, inSeconds+"&u=ann&db=wrong", "tenants,name=bob v=1 1")
+		c.post(204, inSeconds+"&u=ann&db=anns", "tenants,name=ann v=2 1")
+		c.post(204, inSeconds+"&u=bob&db=bobs", "tenants,name=bob v=3 1")
+		c.expect("SELECT v FROM tenants ORDER BY 1", "2", "3")
+	})
 	run("databases", func(c client) {
 		c.exec(`CREATE TABLE own (time timestamptz PRIMARY KEY, v float8); CREATE TABLE appended (time timestamptz, v float8);
 			CREATE TABLE shared (time timestamptz PRIMARY KEY, v float8) WITH (influx_database = '*')`)

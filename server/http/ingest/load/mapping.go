@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/protocol/point"
 )
 
@@ -24,13 +25,15 @@ func measurementOf(t *schema.Table) string { return cmp.Or(t.Mapping.Measurement
 func (l *loader) findTable(view *catalog.View, measurement string) *schema.Table {
 	isOwn := func(t *schema.Table) bool { return t.Mapping.Origin == l.origin }
 	isOpen := func(t *schema.Table) bool {
-		return !l.needsOwnTables || t.Mapping.Origin == "" || t.Mapping.Origin == schema.AnyOrigin
+		// A request that names the schema may use any table, except one that was made for another of its policies.
+		isOfPolicy := l.mayRecord && isMadeFromPoints(t) && strings.HasPrefix(t.Mapping.Origin, l.origin+"/")
+		return !l.needsOwnTables && !isOfPolicy || t.Mapping.Origin == "" || t.Mapping.Origin == schema.AnyOrigin
 	}
 	named := view.Table(l.namespace, measurement)
 	if named != nil && measurementOf(named) != measurement {
 		named = nil
 	}
-	if named != nil && (isOwn(named) || !l.needsOwnTables) {
+	if named != nil && (isOwn(named) || !l.needsOwnTables && isOpen(named)) {
 		return named
 	}
 	others := l.writers.tablesWithMeasurement(view, l.namespace, measurement)
@@ -46,7 +49,7 @@ func (l *loader) findTable(view *catalog.View, measurement string) *schema.Table
 	}
 	// A request without an origin must not end up in a table that was made to keep one apart.
 	if i := slices.IndexFunc(others, func(t *schema.Table) bool {
-		return t.Mapping.Origin == "" || t.Mapping.Origin == schema.AnyOrigin || !l.needsOwnTables && t.Name == schema.Folded(measurement)
+		return t.Mapping.Origin == "" || t.Mapping.Origin == schema.AnyOrigin || isOpen(t) && t.Name == schema.Folded(measurement)
 	}); i >= 0 {
 		return others[i]
 	}
@@ -174,12 +177,22 @@ func (c *column) wantedRole() schema.ColumnRole {
 	return c.role
 }
 
+// mayClaim reports whether the request becomes the owner of an existing table that has none.
+func (l *loader) mayClaim(p *plan) bool {
+	// A table without a key replaces no points, so it needs no owner. A role that row security confines to some
+	// rows must not take the whole table from the other roles.
+	if p.key == nil || privilege.RowSecurityApplies(l.view(), l.role, p.target) {
+		return false
+	}
+	// findTable would take such a table for one that the policy has made, and turn the schema's other senders away.
+	return l.result.IgnoredNamespace || l.needsOwnTables && !isMadeFromPoints(p.target)
+}
+
 // newOptions returns the table options that add what a plan has shown to its table's mapping.
 func (l *loader) newOptions(p *plan) (options []string) {
 	t := cmp.Or(p.target, &schema.Table{Name: p.Name})
 	add := func(name, value string) { options = append(options, name+" = "+literal(value)) }
-	// A table without a key replaces no points, so it needs no owner.
-	if l.origin != "" && t.Mapping.Origin == "" && (p.target == nil || p.key != nil && l.needsOwnTables) {
+	if l.origin != "" && t.Mapping.Origin == "" && (p.target == nil || l.mayClaim(p)) {
 		add("influx_database", l.origin)
 	}
 	if measurementOf(t) != p.measurement {

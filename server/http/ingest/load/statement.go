@@ -81,7 +81,7 @@ func (w *writer) updateStatement(p *plan) string {
 		if isKey {
 			conditions = append(conditions, fmt.Sprintf("stored.%[1]s %[2]s excluded.%[1]s", quote(c.Name), operator))
 		}
-		if (isKey || c.Role == schema.TagRole) && !slices.ContainsFunc(columns, func(sent column) bool { return sent.ordinal == i }) {
+		if (isKey || p.mayHoldTag(t, i)) && !slices.ContainsFunc(columns, func(sent column) bool { return sent.ordinal == i }) {
 			if c.Generated || hasChangingDefault(c) {
 				return ""
 			}

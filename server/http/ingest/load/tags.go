@@ -118,6 +118,27 @@ func (p *plan) identifySeries(b *point.Batch) {
 	}
 }
 
+// mayHoldTag reports whether the stored rows may have a tag in column i of t, also one that no point of this
+// request has.
+func (p *plan) mayHoldTag(t *schema.Table, i int) bool {
+	c, sent := &t.Columns[i], column{}
+	if at := p.sentColumn(i); at >= 0 {
+		sent = p.columns[at]
+	}
+	if c.Role != schema.NoRole || sent.used || c.Generated || hasChangingDefault(c) {
+		return c.Role == schema.TagRole || sent.isTag
+	}
+	// The record says nothing about rows that SQL or release 0.9 has written. That release marked only the tags
+	// in other columns than these.
+	typ := c.Type.Base()
+	if typ.ID == types.Int2 || typ.ID == types.Int4 || typ.ID == types.Int8 {
+		return slices.Contains(t.OrderBy, i) || slices.Contains(t.PartitionBy, i) ||
+			slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return slices.Contains(x.Columns(), i) }) ||
+			slices.ContainsFunc(t.ForeignKeys, func(k schema.ForeignKey) bool { return slices.Contains(k.Columns, c.ID) })
+	}
+	return typ.IsString() || typ.ID == types.UUID || typ.ID == types.Inet || typ.ID == types.Enum
+}
+
 // sameSeries returns the conditions under which a stored row with a point's key belongs to that point's series.
 // t is the target, or a later version of it in which other requests may have recorded more tags.
 func (p *plan) sameSeries(t *schema.Table) (conditions []string) {
@@ -127,9 +148,7 @@ func (p *plan) sameSeries(t *schema.Table) (conditions []string) {
 	comparesTags := p.comparesTags()
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		// The stored row may have a tag that no point of this request has.
-		isTag := c.Role == schema.TagRole || slices.ContainsFunc(p.columns, func(sent column) bool { return sent.isTag && sent.ordinal == i })
-		if c.Name != point.SeriesColumn && (!isTag || !comparesTags || slices.Contains(p.key, i)) {
+		if c.Name != point.SeriesColumn && (!comparesTags || slices.Contains(p.key, i) || !p.mayHoldTag(t, i)) {
 			continue
 		}
 		cast := ""
