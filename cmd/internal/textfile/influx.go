@@ -2,24 +2,27 @@ package textfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/dejaq/fasti/server/protocol/record"
 )
 
 var (
 	// annotation matches the first field of the rows that InfluxDB writes above each header of a result.
-	annotation = regexp.MustCompile(`^\s*#(group|datatype|default)( |$)`)
+	annotation = regexp.MustCompile(`^\s*#(group|datatype|default|timezone)( |$)`)
 	// firstAnnotation finds the first such row, and its delimiter. A spreadsheet may have added quotes, and its user a title.
-	firstAnnotation = regexp.MustCompile(`^((?:[^\r\n]*(?:\r\n|\r|\n)){0,8}?)"?#(?:(?:group|datatype)(?: [\w:]+)?"?([,;\t]) *"?` +
+	firstAnnotation = regexp.MustCompile(`^((?:[^\r\n]*(?:\r\n|\r|\n)){0,8}?)"?#(?:timezone [^\r\n]*[\r\n]+"?#)?(?:(?:group|datatype)(?: [\w:./ -]+)?"?([,;\t]) *"?` +
 		`(?:true|false|string|long|double|boolean|tag|field|measurement|dateTime|unsignedLong)|default"?([,;\t]) *"?_result)`)
 )
 
-// influxTypes has the SQL types of InfluxDB's. The loader infers a type for the others, which include a format.
+// influxTypes has the SQL types of InfluxDB's. The loader infers a type for the others.
 var influxTypes = map[string]string{
 	"string": "text", "tag": "text", "measurement": "text", "boolean": "boolean",
 	"long": "bigint", "unsignedLong": "numeric", "double": "double precision",
@@ -34,6 +37,8 @@ type InfluxReader struct {
 	*CSVReader
 	// table describes the fields of the current table's rows.
 	table []influxField
+	// zone, unless nil, is that of the times without an offset.
+	zone *time.Location
 }
 
 type influxField struct {
@@ -41,6 +46,8 @@ type influxField struct {
 	column   int
 	kind     record.Kind
 	fallback []byte
+	// format is that of a number, or the layout of a time. It may be empty.
+	format string
 }
 
 // newInfluxReader takes the match of firstAnnotation in the unread input.
@@ -87,15 +94,28 @@ func (r *InfluxReader) readTable(fields []field) (err error) {
 		}
 		return nil
 	}
+	if name := string(cell("#timezone", 0)); name != "" {
+		if t, err := time.Parse("-0700", name); err == nil {
+			_, offset := t.Zone()
+			r.zone = time.FixedZone(name, offset)
+		} else if r.zone, err = time.LoadLocation(name); err != nil {
+			return atLine(r.line, err)
+		}
+	}
 	for i, f := range r.header {
 		if bytes.IndexByte(f.text, 0) >= 0 {
 			return atLine(r.line, errZeroByte)
 		}
-		c := record.Column{Name: string(r.clean(f, false)), Type: influxTypes[string(cell("#datatype", i))]}
-		place := influxField{column: r.place(c), kind: record.Untyped, fallback: cell("#default", i)}
-		if isNumeric(c.Type) {
-			place.kind = record.Number
+		datatype := string(cell("#datatype", i))
+		c := record.Column{Name: string(r.clean(f, false)), Type: influxTypes[datatype]}
+		place := influxField{kind: record.Untyped, fallback: cell("#default", i)}
+		if family, format, _ := strings.Cut(datatype, ":"); isNumeric(influxTypes[family]) {
+			c.Type, place.kind, place.format = influxTypes[family], record.Number, strings.TrimPrefix(format, "strict")
+		} else if family == "dateTime" && strings.Contains(format, "06") && !strings.Contains(format, "MST") {
+			// That is a layout of package time, which would take an unknown abbreviation of a zone for UTC.
+			place.format = format
 		}
+		place.column = r.place(c)
 		r.table = append(r.table, place)
 	}
 	r.isPadded = r.isPadded || r.trimmed == r.line
@@ -181,8 +201,30 @@ func (r *InfluxReader) fill(fields []field) error {
 			text = f.fallback
 		}
 		if len(text) > 0 && !isOneOf(text, r.options.Nulls) {
+			text, err := r.normalize(f, text)
+			if err != nil {
+				return err
+			}
 			r.cells[f.column] = record.Cell{Text: text, Kind: f.kind}
 		}
 	}
 	return nil
+}
+
+// normalize rewrites a cell whose column declares a format.
+func (r *InfluxReader) normalize(f influxField, text []byte) ([]byte, error) {
+	switch {
+	case f.format == "":
+		return text, nil
+	case f.kind == record.Number:
+		// The format is the decimal separator, followed by the characters that group digits.
+		text = bytes.Join(bytes.FieldsFunc(text, func(c rune) bool { return strings.ContainsRune(f.format[1:], c) }), nil)
+		return bytes.Replace(text, []byte(f.format[:1]), []byte("."), 1), nil
+	}
+	layout := "2006-01-02 15:04:05.999999999"
+	if r.zone != nil || strings.Contains(f.format, "07") {
+		layout += "-07:00"
+	}
+	t, err := time.ParseInLocation(f.format, string(text), cmp.Or(r.zone, time.UTC))
+	return t.AppendFormat(nil, layout), err
 }
