@@ -109,6 +109,8 @@ func expected(message string, err any) bool {
 	case "Running http and grpc server on single port. This is not recommended for production.",
 		"simple token is not cryptographically signed":
 		return true
+	case "bootstrap failed": // Start returns the error, and a node that has raced with another to join tries again
+		return true
 	case "Failed to detect schema version", "failed to update storage version":
 		text, _ := err.(string)
 		return strings.HasSuffix(text, "missing term information")

@@ -26,6 +26,7 @@ func TestLog(t *testing.T) {
 	lg.Warn("simple token is not cryptographically signed")
 	lg.With(zap.Int("member", 7)).Warn("slow disk", zap.Duration("took", time.Second))
 	lg.Error("failed to update storage version", zap.Error(errors.New("cannot detect: missing term information")))
+	lg.Error("bootstrap failed", zap.Error(errors.New("member count is unequal")))
 	lg.Error("lost leader", zap.String("request", strings.Repeat("x", 2*valueMax)))
 	require.Equal(t, `level=WARN msg="metadata store" event="slow disk" member=7 took=1s
 level=ERROR msg="metadata store" event="lost leader" request=`+strings.Repeat("x", valueMax)+"…\n", log.String())
