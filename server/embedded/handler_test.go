@@ -1,10 +1,12 @@
 package embedded_test
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,4 +38,24 @@ func TestHandler(t *testing.T) {
 
 	require.NoError(t, db.Close())
 	require.Equal(t, http.StatusServiceUnavailable, ask(local, http.MethodGet, "/metrics", "").Code)
+}
+
+// Close does not wait for an upload, whose sender is then asked to repeat it.
+func TestCloseDuringUpload(t *testing.T) {
+	db := open(t, "", embedded.Options{})
+	body, upload := io.Pipe()
+	r, w, served := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/write", body), httptest.NewRecorder(), make(chan struct{})
+	r.RemoteAddr = "127.0.0.1:1"
+	go func() {
+		defer close(served)
+		db.Handler().ServeHTTP(w, r)
+	}()
+	_, err := io.WriteString(upload, "cpu v=1") // returns once the handler has read it
+	require.NoError(t, err)
+	began := time.Now()
+	require.NoError(t, db.Close())
+	require.Less(t, time.Since(began), 9*time.Second)
+	require.NoError(t, upload.Close())
+	<-served
+	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 }
