@@ -87,6 +87,14 @@ func TestMapping(t *testing.T) {
 			c.expect(fmt.Sprintf("SELECT array_agg(v ORDER BY v) FROM %q", table), want)
 		}
 	})
+	run("a user's table for a second database", func(c client) {
+		c.post(204, inSeconds+"&db=live", "mem v=1 1")
+		c.exec(`CREATE TABLE "a.mem" (time timestamptz, v float8); CREATE TABLE "b.mem" (LIKE mem INCLUDING ALL)`)
+		for i, db := range []string{"a", "b", "c", "a", "b"} {
+			c.post(204, inSeconds+"&db="+db, fmt.Sprint("mem v=1 ", i))
+		}
+		c.expect(`SELECT (SELECT sum(v) FROM "a.mem"), (SELECT sum(v) FROM "b.mem"), sum(v) FROM "c.mem"`, "2|2|1")
+	})
 	run("dumps of earlier releases", func(c client) {
 		c.exec(`CREATE TABLE old (time timestamptz PRIMARY KEY, core int, v float8); CREATE TABLE "b.old" (LIKE old INCLUDING ALL);
 			INSERT INTO old VALUES (to_timestamp(1), 3, 1)`)

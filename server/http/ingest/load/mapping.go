@@ -40,8 +40,9 @@ func (l *loader) findTable(view *catalog.View, measurement string) *schema.Table
 	if i := slices.IndexFunc(others, isOwn); i >= 0 {
 		return others[i]
 	}
-	// A comment could record only the origin. The name then says which measurement had to give way.
-	if t := view.Table(l.namespace, point.Shorten(l.origin+"."+measurement)); named != nil && t != nil && isOwn(t) && !t.Mapping.IsRecorded {
+	// A comment could record only the origin, and a user's table records nothing. The name then says whose table it is.
+	if t := view.Table(l.namespace, l.prefixed(measurement)); named != nil && t != nil &&
+		(isOwn(t) && !t.Mapping.IsRecorded || t.Mapping.Origin == "" && t.Mapping.Measurement == "" && !l.names[t.Name]) {
 		return t
 	}
 	if named != nil && isOpen(named) {
@@ -60,6 +61,11 @@ func (l *loader) findTable(view *catalog.View, measurement string) *schema.Table
 		return t
 	}
 	return nil
+}
+
+// prefixed returns the usual name for the table of a measurement whose own name another origin has taken.
+func (l *loader) prefixed(measurement string) string {
+	return point.Shorten(l.origin + "." + measurement)
 }
 
 // isUnused reports whether no point is known to have reached a table.
@@ -179,6 +185,9 @@ func (c *column) wantedRole() schema.ColumnRole {
 
 // mayClaim reports whether the request becomes the owner of an existing table that has none.
 func (l *loader) mayClaim(p *plan) bool {
+	if p.Name == l.prefixed(p.measurement) {
+		return true
+	}
 	// A table without a key replaces no points, so it needs no owner. A role that row security confines to some
 	// rows must not take the whole table from the other roles.
 	if p.key == nil || privilege.RowSecurityApplies(l.view(), l.role, p.target) {
