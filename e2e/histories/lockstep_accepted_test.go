@@ -58,13 +58,21 @@ var acceptedDifferences = []acceptedDifference{
 	},
 	{
 		page: "transactions.md", sentence: "A writer may queue behind a waiting `LOCK TABLE` or DDL for only a second.",
-		// A single node reports that wait, so the program goes on before the second is over. A cluster does not.
+		// A cluster does not report that wait, and on a single node the program may take longer.
 		applies: func(_ *lockStep, d *divergence) bool {
 			const locksTable = `^(LOCK|CREATE INDEX|COMMENT|ALTER)`
 			first := d.released()
 			mayHold := func(name string) bool { return name != first && d.isInTransaction(name, locksTable) }
-			return *nodeCount > 1 && d.want() == waits && first != "" && first != d.session() && d.isInTransaction(first, locksTable) &&
+			return d.want() == waits && first != "" && first != d.session() && d.isInTransaction(first, locksTable) &&
 				forTable.MatchString(d.postgres[len(d.steps)-1]["cause "+d.session()]) && !slices.ContainsFunc(sessionNames, mayHold)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "In a cluster, the `LOCK TABLE` or DDL of a transaction passes one that waits for it only after `deadlock_timeout`.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			first := d.released()
+			return *nodeCount > 1 && (d.got() == waits || d.got() == "ERROR 55P03") && d.isAbout(`^(LOCK|CREATE INDEX|COMMENT|ALTER|TRUNCATE)`) &&
+				first != "" && first != d.session() && forTable.MatchString(d.postgres[len(d.steps)-2]["cause "+first])
 		},
 	},
 	{
@@ -99,6 +107,29 @@ var acceptedDifferences = []acceptedDifference{
 		page: "transactions.md", sentence: "`SKIP LOCKED` also skips rows that have changed since the statement began.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			return strings.HasSuffix(d.want(), "ERROR 40001") && d.isInTransaction(d.session(), `SKIP LOCKED`) && d.isAbout(`SKIP LOCKED|^FETCH`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "`SKIP LOCKED` and `NOWAIT` never wait for a row.",
+		// PostgreSQL's FOR KEY SHARE follows the later versions of a row, and then disregards those words.
+		applies: func(_ *lockStep, d *divergence) bool {
+			cause := d.postgres[len(d.steps)-1]["cause "+d.session()]
+			return d.want() == waits && cause == "(ShareLock,null)" && d.isInTransaction(d.session(), `KEY SHARE (SKIP LOCKED|NOWAIT)`) &&
+				d.isAbout(`KEY SHARE (SKIP LOCKED|NOWAIT)|^FETCH`) && d.isInAnyTransaction(`UPDATE \w+ (t1 )?SET|DO UPDATE|MERGE`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "A key can be removed once the rows that referred to it are gone, even if the snapshot still has them.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) != "" && d.want() == "ERROR 40001" && d.hasFeature("FOREIGN KEY") && d.hasOverlappedCommit() &&
+				d.isInTransaction(d.session(), `(DELETE FROM|UPDATE|MERGE INTO) marks`) && strings.Contains(d.postgres[len(d.steps)-1]["context "+d.session()], `"jobs" x`)
+		},
+	},
+	{
+		page: "triggers.md", sentence: "Deferred triggers fire before the deferred foreign keys are checked.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.hasFeature("CONSTRAINT TRIGGER") && d.hasFeature("DEFERRABLE") && d.isAbout(`^COMMIT|SET CONSTRAINTS`) &&
+				d.want() == "ERROR 23503" && d.got() == "ERROR 23514"
 		},
 	},
 	{
@@ -215,13 +246,12 @@ var acceptedDifferences = []acceptedDifference{
 	{
 		page: "transactions.md", sentence: "An `UPDATE` that leaves the values of a key alone never takes the locks for a change of that key.",
 		applies: func(_ *lockStep, d *divergence) bool {
-			features := strings.Join(d.features, " ")
-			if d.kind() == "strengths" && strings.Contains(features, "TRIGGER stamp") && d.isAbout(`SET (id|q|u) =`) {
+			if d.kind() == "strengths" && d.hasFeature("TRIGGER stamp") && d.isAbout(`SET (id|q|u) =`) {
 				return len(d.got()) > len(d.want())
 			}
 			// PostgreSQL checks the foreign keys of a row again if the same transaction has written it before.
 			isWeaker := strings.HasSuffix(d.aspect, " marks") && d.isAboutLocks() || isStopped.MatchString(d.want()) || d.want() == "ERROR 23503"
-			return isWeaker && strings.Contains(features, "FOREIGN KEY") && d.updatesOwnRow()
+			return isWeaker && d.hasFeature("FOREIGN KEY") && d.matchesTransaction(d.session(), secondWrite)
 		},
 	},
 }
@@ -307,13 +337,17 @@ func (d *divergence) hasReusedKey() bool {
 	return false
 }
 
-// updatesOwnRow reports whether the transaction of the session that differs has updated jobs after another write of it.
-func (d *divergence) updatesOwnRow() bool {
+// matchesTransaction reports whether a pattern matches the statements of a session's last transaction, joined by &&.
+func (d *divergence) matchesTransaction(session string, pattern *regexp.Regexp) bool {
 	var sql string
-	for _, i := range d.transaction(d.session()) {
+	for _, i := range d.transaction(session) {
 		sql += d.steps[i].sql + " && "
 	}
-	return secondWrite.MatchString(sql)
+	return pattern.MatchString(sql)
+}
+
+func (d *divergence) hasFeature(words string) bool {
+	return strings.Contains(strings.Join(d.features, " "), words)
 }
 
 // session returns the session that the aspect is about. For other aspects, that is the last one to act.

@@ -47,6 +47,8 @@ type actor struct {
 	// The statement's goroutine collects these, until it sends the answer.
 	notices       []string
 	notifications []*pgconn.Notification
+	// context says in which function or internal query the statement has failed.
+	context string
 }
 
 // performance is one run of a program on a stage.
@@ -94,6 +96,10 @@ func (s *stage) connect(dsn string, settings map[string]string) *actor {
 	maps.Copy(config.RuntimeParams, settings)
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { a.notices = append(a.notices, n.Message) }
 	config.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) { a.notifications = append(a.notifications, n) }
+	config.OnPgError = func(_ *pgconn.PgConn, e *pgconn.PgError) bool {
+		a.context = e.Where
+		return e.Severity != "FATAL"
+	}
 	a.conn, err = pgconn.ConnectConfig(s.t.Context(), config)
 	require.NoError(s.t, err)
 	return a
@@ -246,7 +252,8 @@ func (f *performance) settle(name string, o observation, grace time.Duration) {
 			// Only a session's own notifications have a moment by which they must have arrived.
 			own := slices.DeleteFunc(a.notifications, func(n *pgconn.Notification) bool { return n.PID != a.conn.PID() })
 			o.set("echoes "+name, f.describeNotifications(own))
-			a.notices, a.notifications = nil, nil
+			o.set("context "+name, a.context) // for the accepted differences; it is not compared
+			a.notices, a.notifications, a.context = nil, nil, ""
 			return
 		case <-time.After(2*time.Millisecond + time.Since(began)/4):
 		}

@@ -24,7 +24,7 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-var postgresFlag = flag.Bool("postgres", false, "play on PostgreSQL 15; with -rewrite that records its answers")
+var postgresFlag = flag.Bool("postgres", false, "play on PostgreSQL; with -rewrite that records its answers")
 
 var fullFlag = flag.Bool("full", false, "claim 100,000 jobs from 64 connections")
 

@@ -2,7 +2,9 @@ package txn
 
 import (
 	"context"
+	"slices"
 
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 )
 
@@ -11,13 +13,18 @@ import (
 type Cursor struct {
 	t     *Txn
 	state Suspended
+	// locksRows says that the query has FOR UPDATE or the like. It then skips the rows in nesting.log from firstChange on.
+	locksRows   bool
+	firstChange int
 }
 
 // OpenCursor records the snapshot of the current statement.
-func (t *Txn) OpenCursor() *Cursor {
-	c := &Cursor{t: t}
+func (t *Txn) OpenCursor(locksRows bool) *Cursor {
+	c := &Cursor{t: t, locksRows: locksRows, firstChange: len(t.nesting.log)}
 	c.record()
-	t.nesting.cursors++
+	if t.nesting.cursors++; locksRows {
+		t.nesting.writers++
+	}
 	return c
 }
 
@@ -33,6 +40,19 @@ func (c *Cursor) Enter() {
 	c.state.firstChange = len(c.t.nesting.log)
 	c.t.nesting.depth++ // Resume lowers it again
 	c.t.Resume(&c.state)
+	c.t.RowLocks.statement.cursor = c
+}
+
+// skipOwnChanges removes the rows from held[from:] that the transaction has updated or deleted since the cursor was
+// opened. A query that locks rows must not return versions that are no longer current. c may be nil.
+func (c *Cursor) skipOwnChanges(locators *vector.Vector, held []uint16, from int) []uint16 {
+	if c == nil {
+		return held
+	}
+	kept := slices.DeleteFunc(held[from:], func(row uint16) bool {
+		return !locators.IsNull(int(row)) && c.t.nesting.newest[string(locators.Bytes(int(row)))] > c.firstChange
+	})
+	return held[:from+len(kept)]
 }
 
 // Renew moves an entered cursor to a new snapshot, after a changed row has made it Outdated. Unlike
@@ -50,4 +70,8 @@ func (c *Cursor) Renew(ctx context.Context) error {
 }
 
 // Close releases the snapshot. It must be called once.
-func (c *Cursor) Close() { c.t.nesting.cursors-- }
+func (c *Cursor) Close() {
+	if c.t.nesting.cursors--; c.locksRows {
+		c.t.nesting.writers--
+	}
+}

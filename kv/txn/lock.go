@@ -92,10 +92,10 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 		return held, err
 	}
 	w.lockedRows = true
-	sel := rows.Selection()
+	sel, cursor, from := rows.Selection(), t.RowLocks.statement.cursor, len(held)
 	if wait == replica.SkipLocked {
 		held, _, err = w.lockAvailable(ctx, locators, sel, nil, s, held)
-		return held, err
+		return cursor.skipOwnChanges(locators, held, from), err
 	}
 	k := locker{w: w, wait: wait, strength: s, only: true}
 	var at located
@@ -113,7 +113,7 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 	if err := k.flush(ctx); err != nil {
 		return held, err
 	}
-	return append(held, sel...), nil
+	return cursor.skipOwnChanges(locators, append(held, sel...), from), nil
 }
 
 // LockFirst locks the first available rows, at most limit of them, and skips rows as Lock does with
@@ -127,6 +127,12 @@ func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector
 		return held, 0, err
 	}
 	w.lockedRows = true
+	from := len(held)
+	held, tried, err = w.lockFirst(ctx, locators, rows, s, limit, held)
+	return t.RowLocks.statement.cursor.skipOwnChanges(locators, held, from), tried, err
+}
+
+func (w *table) lockFirst(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength, limit int, held []uint16) (_ []uint16, tried int, err error) {
 	k := locker{w: w, wait: replica.SkipLocked, strength: s, only: true, limit: limit}
 	if len(rows) > limit {
 		var at located

@@ -50,6 +50,8 @@ type statementLocks struct {
 	prefetch *remotescan.Prefetch
 	// room is set by predictRoom.
 	room *roomAhead
+	// cursor is set by Cursor.Enter.
+	cursor *Cursor
 }
 
 // beginStatement starts a new lock level, which separates the locks of a new statement from earlier

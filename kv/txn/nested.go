@@ -30,6 +30,7 @@ type Suspended struct {
 // nesting is what a transaction keeps about its suspended statements.
 type nesting struct {
 	// depth counts the suspended statements, and writers those that may yet update or delete rows.
+	// The cursors that lock rows count as writers too.
 	depth, writers int
 	// cursors counts the open Cursors.
 	cursors int

@@ -21,8 +21,13 @@ func (v *View) concerns(change *schema.Change, on *View) bool {
 	for _, t := range change.Tables {
 		note(schema.ObjectID(t.ID), tableNeeds(t))
 	}
+	tuned := map[schema.ObjectID]bool{}
 	for _, o := range change.Objects {
-		note(o.ID, objectNeeds(o))
+		if tuned[o.ID] = on.onlyTunes(o); tuned[o.ID] {
+			same[o.ID] = true
+		} else {
+			note(o.ID, objectNeeds(o))
+		}
 	}
 	for _, id := range change.Drop {
 		note(id, nil)
@@ -34,6 +39,9 @@ func (v *View) concerns(change *schema.Change, on *View) bool {
 		}
 	}
 	for o := range v.objectsChangedSince(on) {
+		if on.onlyTunes(o) && !ours[o.ID] && !tuned[o.ID] {
+			continue
+		}
 		if same[o.ID] || slices.ContainsFunc(objectNeeds(o), needsOurs) {
 			return true
 		}
@@ -44,6 +52,13 @@ func (v *View) concerns(change *schema.Change, on *View) bool {
 		}
 	}
 	return false
+}
+
+// onlyTunes reports whether o is a sequence of v with the same name and table. What it counts concerns no table.
+func (v *View) onlyTunes(o *schema.Object) bool {
+	old := v.ObjectByID(o.ID)
+	return old != nil && old.Sequence != nil && o.Sequence != nil && !o.Dropped && old.Name == o.Name && old.Namespace == o.Namespace &&
+		old.Sequence.OwnerTable == o.Sequence.OwnerTable && old.Sequence.OwnerColumn == o.Sequence.OwnerColumn
 }
 
 // tableNeeds returns the objects that a table depends on.

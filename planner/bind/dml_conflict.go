@@ -258,8 +258,11 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 		}
 	}
 	v.written(&privilege.Access{Updated: access.Updated})
-	if c.UpdateIf != nil {
+	// The write would lock the row too, but only after a condition or a constraint has judged a version that may be outdated.
+	if c.UpdateIf != nil || len(t.Checks) > 0 {
 		conflict.Lock = strengthOfSet(t, values)
+	}
+	if c.UpdateIf != nil {
 		var tests []attachment
 		wsc := sc.in(inWhere)
 		wsc.scalars = &tests

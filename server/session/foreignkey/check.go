@@ -184,14 +184,20 @@ func (f *Enforcer) absent(ctx context.Context, set *keySet, keys []int, locks bo
 
 // referred returns one of some keys that a row refers to, below 0 for none.
 func (f *Enforcer) referred(ctx context.Context, set *keySet, keys []int) (row int, err error) {
-	err = f.session.Txn().Snapshot.Newest(func() error {
-		return f.inner(ctx, set, keys, func(k *schema.ForeignKey, from, _ *schema.Table) string {
-			return "SELECT k.n FROM " + tableName(from) + " AS t, " + set.source() + " WHERE " + matches(from, k.Columns) + " LIMIT 1 FOR KEY SHARE OF t"
-		}, func(b *vector.Batch) {
-			if row = -1; b != nil {
-				row = keys[b.Cols[0].Int(int(b.Rows().Selection()[0]))-1]
-			}
-		})
+	err = f.session.Txn().Snapshot.Newest(func() (err error) {
+		row, err = f.referredInSnapshot(ctx, set, keys)
+		return err
+	})
+	return row, err
+}
+
+func (f *Enforcer) referredInSnapshot(ctx context.Context, set *keySet, keys []int) (row int, err error) {
+	err = f.inner(ctx, set, keys, func(k *schema.ForeignKey, from, _ *schema.Table) string {
+		return "SELECT k.n FROM " + tableName(from) + " AS t, " + set.source() + " WHERE " + matches(from, k.Columns) + " LIMIT 1 FOR KEY SHARE OF t"
+	}, func(b *vector.Batch) {
+		if row = -1; b != nil {
+			row = keys[b.Cols[0].Int(int(b.Rows().Selection()[0]))-1]
+		}
 	})
 	return row, err
 }
@@ -223,10 +229,21 @@ func (f *Enforcer) actOn(ctx context.Context, set *keySet) error {
 		if keys, err = f.absent(ctx, set, keys, false); len(keys) == 0 || err != nil {
 			return err
 		}
-		if row, err := f.referred(ctx, set, keys); row < 0 || err != nil {
-			return err
+		for {
+			row, err := f.referred(ctx, set, keys)
+			if row < 0 || err != nil {
+				return err
+			}
+			// If the snapshot has such a row too, a trigger has suppressed its change. PostgreSQL allows that.
+			if seen, err := f.referredInSnapshot(ctx, set, []int{row}); err != nil {
+				return err
+			} else if seen < 0 {
+				return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update")
+			}
+			if keys = slices.DeleteFunc(keys, func(key int) bool { return key == row }); len(keys) == 0 {
+				return nil
+			}
 		}
-		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update")
 	})
 	if err != nil || set.gone != schema.SetDefault {
 		return err

@@ -23,11 +23,12 @@ func (tx *Transaction) Control(ctx context.Context, stmt ast.Stmt) (tag string, 
 			tag = "START TRANSACTION"
 		}
 		if tx.status == Block {
+			// As in PostgreSQL, its modes still apply. A driver may have sent a plain BEGIN ahead of the program's own.
 			r.Notice(Warning(sqlerr.ActiveSQLTransaction, "there is already a transaction in progress"))
-			return tag, nil
+		} else {
+			tx.BeginImplicit()
+			tx.status = Block
 		}
-		tx.BeginImplicit()
-		tx.status = Block
 		return tag, tx.modes(ctx, st.Modes)
 	case *ast.Commit:
 		return tx.commitStatement(ctx, st)

@@ -151,7 +151,7 @@ func (tx *Transaction) lockForDDL(ctx context.Context, st *Statement, plan *Plan
 			tx.validated = append(tx.validated, id)
 			return t.LockTable(ctx, id, tablelock.ShareUpdateExclusive, true)
 		}
-		return change(ctx, id, modeFor(tx.View().Stored(id), mode))
+		return change(ctx, id, modeFor(tx.View(), id, storages, mode))
 	})
 	// A statement locks its table before it calls nextval, so sequences come after tables here too.
 	for _, l := range objects {

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
@@ -153,10 +154,15 @@ func changeMode(stmt ast.Stmt) tablelock.Mode {
 	return tablelock.AccessExclusive
 }
 
-// modeFor returns the mode in which DDL with a changeMode locks one table, which may be nil. Writers lock a partitioned
-// table only to meet LOCK TABLE. DDL meets them at the partitions that it changes, so ATTACH PARTITION does not stop them.
-func modeFor(t *schema.Table, m tablelock.Mode) tablelock.Mode {
-	if t != nil && t.Partitioning != nil {
+// modeFor returns the mode in which DDL with a changeMode locks one of the storages that it changes. DDL that changes only some
+// partitions meets the writers at those, so ATTACH PARTITION does not stop the others. DDL that changes all partitions waits at
+// their parent. It would otherwise hold one partition while it waits for a writer that is going to need it.
+func modeFor(v *catalog.View, id schema.TableID, changed []schema.TableID, m tablelock.Mode) tablelock.Mode {
+	t := v.Stored(id)
+	if t == nil || t.Partitioning == nil {
+		return m
+	}
+	if slices.ContainsFunc(v.PartitionsOf(t), func(p *schema.Table) bool { return !slices.Contains(changed, p.Storage()) }) {
 		return tablelock.RedefineParent
 	}
 	return m
