@@ -122,7 +122,7 @@ var acceptedDifferences = []acceptedDifference{
 		page: "transactions.md", sentence: "A key can be removed once the rows that referred to it are gone, even if the snapshot still has them.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			return d.level(d.session()) != "" && d.want() == "ERROR 40001" && d.hasFeature("FOREIGN KEY") && d.hasOverlappedCommit() &&
-				d.isInTransaction(d.session(), `(DELETE FROM|UPDATE|MERGE INTO) marks`) && strings.Contains(d.postgres[len(d.steps)-1]["context "+d.session()], `"jobs" x`)
+				d.isInTransaction(d.session(), changesMarks) && strings.Contains(d.postgres[len(d.steps)-1]["context "+d.session()], `"jobs" x`)
 		},
 	},
 	{
@@ -137,6 +137,21 @@ var acceptedDifferences = []acceptedDifference{
 		applies: func(_ *lockStep, d *divergence) bool {
 			marker := regexp.QuoteMeta(innerLockMark)
 			return d.isAboutLocks() && (d.isAbout(marker) || d.isAbout(`^FETCH`) && d.isInTransaction(d.session(), `^DECLARE.*`+marker))
+		},
+	},
+	{
+		page: "transactions.md", sentence: "The plan also decides in which order a statement visits its rows, and so which of them it holds while it waits.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			waiter := d.released()
+			return waiter != "" && waiter != d.session() && (d.isAboutLocks() || d.kind() == "answer" && d.isAbout(`SKIP LOCKED`)) &&
+				regexp.MustCompile(severalRows).MatchString(d.statement(waiter).sql) && !forTable.MatchString(d.postgres[len(d.steps)-2]["cause "+waiter])
+		},
+	},
+	{
+		page: "transactions.md", sentence: "the check still fails for a row with the same key from before a `NOT VALID` constraint.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			hasFailed := strings.HasSuffix(d.got(), "ERROR 23503") || d.isAbout(`violations`) && d.got() == "(1)"
+			return hasFailed && d.hasFeature("NOT VALID") && d.matchesTransaction(d.session(), replacedKey)
 		},
 	},
 	{
@@ -193,7 +208,8 @@ var acceptedDifferences = []acceptedDifference{
 	{
 		page: "transactions.md", sentence: "Its DDL fails with 40001 if another transaction has written the table since.",
 		applies: func(_ *lockStep, d *divergence) bool {
-			return d.level(d.session()) != "" && d.isAbout(`^(ALTER TABLE|CREATE INDEX|TRUNCATE)`) && d.got() == "ERROR 40001" && d.hasOverlappedCommit()
+			isRebuilt := slices.ContainsFunc(d.steps, func(s step) bool { return strings.Contains(s.sql, "REINDEX") || strings.Contains(s.sql, "VACUUM FULL") })
+			return d.level(d.session()) != "" && d.isAbout(`^(ALTER TABLE|CREATE INDEX|TRUNCATE)`) && d.got() == "ERROR 40001" && (d.hasOverlappedCommit() || isRebuilt)
 		},
 	},
 	{
@@ -214,10 +230,12 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
-		page: "transactions.md", sentence: "It may also wait first, for a row that has changed since the snapshot or for another of its rows.",
+		page: "transactions.md", sentence: "It may also wait first, for a row that has changed since the snapshot or for another of its rows or keys.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			hasFailed := isFailure(d.want() + d.postgres[len(d.steps)-1]["notices "+d.session()])
-			return d.got() == waits && (strings.HasSuffix(d.want(), "ERROR 40001") || hasFailed && d.isAbout(severalRows))
+			hasReferrers := d.hasFeature("FOREIGN KEY") && d.isAbout(changesMarks)
+			hasTwoKeys := d.hasFeature("UNIQUE INDEX") && d.isAbout(`INTO jobs|SET (id|q|u) =`)
+			return d.got() == waits && (strings.HasSuffix(d.want(), "ERROR 40001") || hasFailed && (d.isAbout(severalRows) || hasReferrers || hasTwoKeys))
 		},
 	},
 	{
@@ -480,6 +498,9 @@ func (d *divergence) hasWritten(session string) (hasWritten bool) {
 // severalRows matches the statements that may lock or write more than one row.
 const severalRows = `\), \(|SELECT t[12]\.|WHERE \(?(NOT |EXISTS|t1\.(q|n|id [^=]))|\(SELECT| OR `
 
+// changesMarks matches the statements that may remove a key to which foreign keys refer.
+const changesMarks = `(DELETE FROM|UPDATE|MERGE INTO) marks`
+
 var (
 	writesRows  = regexp.MustCompile(`INSERT INTO|DELETE FROM|MERGE INTO|UPDATE \w+ (t1 )?SET`)
 	changedRows = regexp.MustCompile(`(INSERT 0|UPDATE|DELETE|MERGE) [1-9]`)
@@ -490,6 +511,7 @@ var (
 	// forTable matches a result of causeQuery if the process waits for a table, and not for a row.
 	forTable        = regexp.MustCompile(`^\(\w+,\w+Lock\)`)
 	secondWrite     = regexp.MustCompile(`(INTO|UPDATE) jobs.* && .*(UPDATE jobs|INTO jobs[^&]* UPDATE SET)`)
+	replacedKey     = regexp.MustCompile(`SET u = .* && .*(SET u = |DELETE)`)
 	firstColumns    = regexp.MustCompile(`\(\d+,`)
 	takesNoSnapshot = regexp.MustCompile(`^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|SET|LOCK)`)
 	endsFailure     = regexp.MustCompile(`^(COMMIT|ROLLBACK)`)
