@@ -49,6 +49,15 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "Unlike there, `currval` takes no lock.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			onlyAsks := func(name string) bool {
+				return d.isInTransaction(name, `currval`) && !d.isInTransaction(name, `nextval|setval|tickets`)
+			}
+			return d.want() == waits && d.isInAnyTransaction(`^ALTER SEQUENCE`) && slices.ContainsFunc(sessionNames, onlyAsks)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "`LOCK TABLE` and DDL do not queue behind a writer that is waiting for the table.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			other := d.released()
@@ -317,7 +326,7 @@ func (l *lockStep) isAsAfterWait(d *divergence) bool {
 }
 
 // isBoundToFail reports whether Fasti has answered with an error where PostgreSQL waits, and PostgreSQL gives the
-// same answer after the wait, whether the other sessions commit or roll back.
+// same answer or 40001 after the wait, whether the other sessions commit or roll back.
 func (l *lockStep) isBoundToFail(d *divergence) bool {
 	if d.want() != waits || !isFailure(d.got()+d.fasti[len(d.fasti)-1]["notices "+d.session()]) {
 		return false
@@ -331,7 +340,9 @@ func (l *lockStep) isBoundToFail(d *divergence) bool {
 			}
 		}
 		_, seen := l.postgres.direct(p, nil)
-		return !slices.ContainsFunc(seen[min(len(seen), len(d.steps)):], func(o observation) bool { return o[d.aspect] == d.got() })
+		return !slices.ContainsFunc(seen[min(len(seen), len(d.steps)):], func(o observation) bool {
+			return o[d.aspect] == d.got() || strings.Contains(o[d.aspect], "ERROR 40001")
+		})
 	})
 }
 
