@@ -25,31 +25,31 @@ func (b *Binder) noteChoice(t *schema.Table, input logical.Node) {
 		c.queries[cte.with.ID] = cte.with.Out
 	}
 	c.visit(input)
-	expr.Walk(c.all, c.noteUse)
 
+	read := c.read()
 	aggregated, grouped := b.rollupColumns(t)
+	readsAny := func(list []int) bool {
+		return slices.ContainsFunc(read, func(i int) bool { return slices.Contains(list, i) })
+	}
 	how, choice := b.deletes[t.ID], bound.ByOtherColumns
-	for _, ordinal := range c.compared {
-		switch {
-		case ordinal < 0: // ctid
-			choice = bound.ByTime
-		case slices.Contains(grouped, ordinal): // it names a thing, such as a device
-		case slices.Contains([]types.ID{types.Date, types.Timestamp, types.Timestamptz}, t.Columns[ordinal].Type.ID):
-			choice = bound.ByTime
-		default:
-			choice = max(choice, bound.ByID)
-		}
-		if ordinal >= 0 {
-			how.Compared = append(how.Compared, t.Columns[ordinal].ID)
-		}
-	}
-	if limitsOf(c.all, c.times) == fromAbove {
+	switch {
+	case limitsOf(c.all, c.times) == fromAbove:
 		choice = bound.ByAge
-	} else if slices.Contains(c.read, t.Time) {
+	case slices.Contains(read, t.Time):
 		choice = bound.ByTime
+	case !readsAny(grouped): // those columns name things, such as devices
+		for _, i := range read {
+			switch {
+			case i < 0: // ctid
+				choice = max(choice, bound.ByID)
+			case slices.Contains([]types.ID{types.Date, types.Timestamp, types.Timestamptz}, t.Columns[i].Type.ID):
+				choice = bound.ByTime
+			case !slices.Contains([]types.ID{types.Float4, types.Float8}, t.Columns[i].Type.ID): // measurements rarely recur either
+				choice, how.IDs = max(choice, bound.ByID), append(how.IDs, t.Columns[i].ID)
+			}
+		}
 	}
-	how.Choice = max(how.Choice, choice)
-	how.TestsValue = how.TestsValue || slices.ContainsFunc(c.read, func(ordinal int) bool { return slices.Contains(aggregated, ordinal) })
+	how.Choice, how.TestsValue = max(how.Choice, choice), how.TestsValue || readsAny(aggregated)
 	if b.deletes == nil {
 		b.deletes = map[schema.TableID]bound.Deleting{}
 	}
@@ -70,12 +70,10 @@ func (b *Binder) rollupColumns(t *schema.Table) (aggregated, grouped []int) {
 			switch n := nodes[0].(type) {
 			case *logical.Aggregate:
 				for _, key := range n.Keys {
-					if column, ok := key.(expr.Column); ok {
-						keys.Add(column.Index)
-					}
+					keys.AddExpr(key)
 				}
 				for _, call := range n.Aggs {
-					for i := 0; i < len(call.Args) && !call.Distinct; i++ { // the distinct values of a column name things
+					for i := 0; i < len(call.Args) && !strings.HasPrefix(string(call.Func), "count("); i++ { // IDs and names are counted
 						used.AddExpr(call.Args[i])
 					}
 				}

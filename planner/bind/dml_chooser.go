@@ -1,7 +1,6 @@
 package bind
 
 import (
-	"math"
 	"slices"
 	"strings"
 
@@ -11,23 +10,17 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 )
 
-// chooser finds the columns of a table by which a statement chooses its rows.
+// chooser finds the columns of a table that a statement reads to choose its rows.
 type chooser struct {
 	table *schema.Table
-	// ordinals maps the ID of each column that comes from the table to its ordinal, or to computedColumn.
+	// ordinals maps the ID of each column that comes from the table to its ordinal.
 	ordinals map[int]int
 	// queries has the result columns of the WITH queries.
 	queries map[int][]logical.Col
 	// all has the expressions that choose rows, and times has the IDs of the time column in the table's scans.
 	all   expr.And
 	times []int
-	// read has the ordinals that those expressions read. compared has the ordinals that they limit from
-	// above, or compare with values from outside the table.
-	read, compared []int
 }
-
-// computedColumn stands for the ordinal of a value that is computed from the table's columns.
-const computedColumn = math.MinInt
 
 // visit follows the table's columns through the tree of n, and collects the tree's expressions.
 func (c *chooser) visit(n logical.Node) {
@@ -46,23 +39,28 @@ func (c *chooser) visit(n logical.Node) {
 		for i, col := range c.queries[n.ID] {
 			c.define(n.Out[i], col.Ref())
 		}
-	case *logical.Append:
-		for _, ids := range n.In {
-			for i, id := range ids {
-				c.define(n.Out[i], expr.Column{Index: id})
-			}
-		}
 	case *logical.Project:
 		passesColumns = true
 		for i, e := range n.Exprs {
 			c.define(n.Out[i], e)
 		}
-	case *logical.Aggregate:
+	case *logical.Lock:
+		passesColumns = true
+	case *logical.Aggregate: // DISTINCT and ARRAY(query) only collect values
+		passesColumns = true
 		for i, e := range n.Keys {
 			c.define(n.KeyCols[i], e)
 		}
 		for i, call := range n.Aggs {
-			c.define(n.AggCols[i], expr.And{Args: call.Args})
+			if passesColumns = passesColumns && strings.HasPrefix(string(call.Func), "array_agg(") && call.Order == nil; passesColumns {
+				c.define(n.AggCols[i], call.Args[0])
+			}
+		}
+	case *logical.Append:
+		for _, ids := range n.In {
+			for i, id := range ids {
+				c.define(n.Out[i], expr.Column{Index: id})
+			}
 		}
 	}
 	logical.Exprs(n, func(e expr.Expr) {
@@ -75,61 +73,40 @@ func (c *chooser) visit(n logical.Node) {
 func (c *chooser) define(col logical.Col, e expr.Expr) {
 	if ordinal, ok := c.ordinalOf(e); ok {
 		c.ordinals[col.ID] = ordinal
-	} else if c.readsTable(e) {
-		c.ordinals[col.ID] = computedColumn
 	}
 }
 
-func (c *chooser) readsTable(list ...expr.Expr) bool {
-	return slices.ContainsFunc(expr.Columns(list...), func(id int) bool { _, ok := c.ordinals[id]; return ok })
-}
-
-// ordinalOf returns the column of the table that e is, perhaps in another type.
+// ordinalOf returns the column of the table that e is. The ordinal of ctid is negative.
 func (c *chooser) ordinalOf(e expr.Expr) (ordinal int, ok bool) {
 	switch e := e.(type) {
 	case expr.Column:
 		ordinal, ok = c.ordinals[e.Index]
+	case expr.Coalesce:
+		if _, isConst := e.Args[len(e.Args)-1].(expr.Const); isConst && len(e.Args) == 2 {
+			return c.ordinalOf(e.Args[0])
+		}
 	case expr.Call:
-		if strings.HasPrefix(string(e.Func), "cast(") || e.Func == function.CTID || e.Func == function.SliceCTID {
+		if e.Func == function.CTID || e.Func == function.SliceCTID {
 			return c.ordinalOf(e.Args[0])
 		}
 	}
-	return ordinal, ok && ordinal != computedColumn
+	return ordinal, ok
 }
 
-// noteUse is for expr.Walk. It fills read and compared.
-func (c *chooser) noteUse(e expr.Expr) bool {
-	if ordinal, ok := c.ordinalOf(e); ok {
-		c.read = append(c.read, ordinal)
-		return false
-	}
-	if small, _, isOrdered := logical.Ordered(e); isOrdered {
-		c.compare(small)
-	}
-	if not, ok := e.(expr.Not); ok {
-		if _, big, isOrdered := logical.Ordered(not.X); isOrdered {
-			c.compare(big)
+// read returns the ordinals of the columns that the collected expressions read.
+func (c *chooser) read() (ordinals []int) {
+	expr.Walk(c.all, func(e expr.Expr) bool {
+		ordinal, isColumn := c.ordinalOf(e)
+		if isColumn && !slices.Contains(ordinals, ordinal) {
+			ordinals = append(ordinals, ordinal)
 		}
-	}
-	if in, ok := e.(expr.In); ok && !in.Not {
-		c.compare(in.X, in.List...)
-	}
-	switch name, args := nameAndArgs(e); name {
-	case "fasti_any":
-		c.compare(args[1], args[2])
-	case "=":
-		left, isLeft := c.ordinalOf(args[0])
-		if right, isRight := c.ordinalOf(args[1]); isLeft && isRight && left == right {
-			return false // it only finds the rows that a subquery has chosen
+		// Matching a column with itself only finds the rows that a subquery has chosen.
+		if name, args := nameAndArgs(e); name == "=" || name == "fasti_any" {
+			left, isLeft := c.ordinalOf(args[len(args)-2])
+			right, isRight := c.ordinalOf(args[len(args)-1])
+			return !isLeft || !isRight || left != right
 		}
-		c.compare(args[0], args[1])
-		c.compare(args[1], args[0])
-	}
-	return true
-}
-
-func (c *chooser) compare(e expr.Expr, values ...expr.Expr) {
-	if ordinal, ok := c.ordinalOf(e); ok && !c.readsTable(values...) && !slices.Contains(c.compared, ordinal) {
-		c.compared = append(c.compared, ordinal)
-	}
+		return !isColumn
+	})
+	return ordinals
 }

@@ -146,15 +146,15 @@ type Deleting struct {
 	Choice Choice
 	// TestsValue says that it tests a column which a continuous aggregate computes with, as a search for outliers does.
 	TestsValue bool
-	// Compared has the columns that it limits from above, or compares with values from outside the table.
-	Compared []schema.ColumnID
+	// IDs has the columns that it reads, if they may be IDs.
+	IDs []schema.ColumnID
 }
 
 // Choice says what part the time has in choosing the rows that a statement deletes.
 type Choice uint8
 
-// ByOtherColumns means that the time has no part. ByID means that Deleting.Compared may be the rows' IDs, which an
-// earlier statement may have chosen by age. ByTime means that the conditions or the order read the time. ByAge means
+// ByOtherColumns means that the time has no part. ByID means that Deleting.IDs have chosen the rows, and
+// may stand for their age. ByTime means that the conditions or the order read the time. ByAge means
 // that they limit it from above, and not from below.
 const (
 	ByOtherColumns Choice = iota

@@ -36,7 +36,7 @@ type deletedSlice struct {
 	readsClock bool
 	// ignoresValues says that a statement has chosen some without bound.Deleting.TestsValue.
 	ignoresValues bool
-	// ids has the columns that statements with bound.ByID have compared.
+	// ids has the columns that statements with bound.ByID have read.
 	ids []schema.ColumnID
 }
 
@@ -66,7 +66,7 @@ func (d *Deletions) Add(t *schema.Table, first, last int64, how Deleting) {
 			s.times[i] = span{min(s.times[i].from, first), max(s.times[i].to, last)}
 		}
 	}
-	for _, id := range how.Compared {
+	for _, id := range how.IDs {
 		if how.Choice == bound.ByID && !slices.Contains(s.ids, id) {
 			s.ids = append(slices.Clip(s.ids), id)
 		}
