@@ -37,6 +37,9 @@ func TestPurgeOrCorrection(t *testing.T) {
 		"UPDATE r SET v = 9999 WHERE ts = '2023-12-31'\nDELETE FROM r WHERE ts < '2024-02-01' AND abs(v) > 100" + sums + "503 503",
 		// A purge that spares the outliers.
 		"UPDATE r SET v = 9999 WHERE dev = 1 AND ts = '2024-01-02'\nDELETE FROM r WHERE v < 100 AND ts < '2024-01-05'" + sums + "10287 10502",
+		// Counting a column does not make it a value that has outliers.
+		"CREATE MATERIALIZED VIEW n WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), count(dev) FROM r GROUP BY 1\n" +
+			"DELETE FROM r WHERE ts < '2024-01-05' AND dev = 1" + sums + "408 504",
 		// Purges with a transaction for each time or row. Only the first time counts as a correction.
 		"DO $$ BEGIN FOR i IN 1..96 LOOP DELETE FROM r WHERE ts = (SELECT min(ts) FROM r); COMMIT; END LOOP; END $$" + sums + "336 503",
 		"DO $$ DECLARE x r; BEGIN FOR x IN SELECT * FROM r ORDER BY ts, dev LIMIT 99 LOOP " +
@@ -85,11 +88,14 @@ func TestPurgeNeedsTimeOrIDs(t *testing.T) {
 	for _, sql := range []string{
 		"DELETE FROM r WHERE usr IN ('ann', 'bob')",
 		"DELETE FROM r WHERE team = ANY ('{ann,bob}')",
-		"DELETE FROM r WHERE team <> 'cy' AND id > 0",
+		"DELETE FROM r WHERE usr <> 'cy' AND id > 0",
+		"DELETE FROM r WHERE id IN (SELECT id FROM r WHERE lower(usr) <> 'cy' ORDER BY id LIMIT 500)",
+		"ALTER TABLE r ADD temp float8\nUPDATE r SET temp = -id\nDELETE FROM r WHERE temp > -97",
 		"ALTER TABLE r ADD doc json\nUPDATE r SET doc = to_json(usr)\nDELETE FROM r WHERE doc::text IN ('\"ann\"', '\"bob\"')",
 		"CREATE TABLE gone AS SELECT unnest('{ann,bob}'::text[]) AS name\nDELETE FROM r USING gone WHERE team = name",
-		"DELETE FROM r WHERE id IN (SELECT id FROM r ORDER BY id LIMIT 96)",
 		"DELETE FROM r WHERE id = ANY (ARRAY(SELECT id FROM r WHERE usr <> 'cy'))",
+		"DELETE FROM r WHERE ctid = ANY (ARRAY(SELECT ctid FROM r LIMIT 96))",
+		"DELETE FROM r WHERE id IN (SELECT DISTINCT id FROM r WHERE team <> 'cy' AND v = 1)",
 		"DELETE FROM r WHERE (id, ts) IN (SELECT id, ts FROM r WHERE usr <> 'cy' LIMIT 500)",
 		"DELETE FROM r WHERE ctid IN (SELECT ctid FROM r WHERE usr <> 'cy' LIMIT 500)",
 		"WITH batch AS (SELECT * FROM r WHERE usr <> 'cy' FOR UPDATE) DELETE FROM r USING batch b WHERE (r.id, r.ts) = (b.id, b.ts)",
@@ -99,6 +105,12 @@ func TestPurgeNeedsTimeOrIDs(t *testing.T) {
 	for _, sql := range []string{
 		"DELETE FROM r WHERE id <= 96",
 		"DELETE FROM r WHERE NOT id > 96",
+		"DELETE FROM r WHERE id + 48 <= (SELECT max(id) FROM r)",
+		"DELETE FROM r WHERE id IN (SELECT id FROM r ORDER BY id LIMIT 96)",
+		"DELETE FROM r WHERE id NOT IN (SELECT id FROM r ORDER BY id DESC LIMIT 48)",
+		"DELETE FROM r ORDER BY id LIMIT 96",
+		"DELETE FROM r WHERE ctid = ANY (ARRAY(SELECT ctid FROM r ORDER BY id LIMIT 96))",
+		"DELETE FROM r WHERE team <> 'cy' AND id > 0", // this may be the first page of a purge that spares a team
 		"DELETE FROM r WHERE id IN (SELECT generate_series(1, 96))",
 		"DELETE FROM r WHERE id = ANY (ARRAY(SELECT generate_series(1, 96)::int8))",
 		"DELETE FROM r WHERE id IN (SELECT id FROM r ORDER BY ts LIMIT 96)",
@@ -183,5 +195,26 @@ func TestConcurrentPurges(t *testing.T) {
 		script(t, first, "COMMIT")
 		require.NoError(t, <-done)
 		script(t, first, sums[1:]+"360 504")
+	}
+}
+
+// A purge or a drop waits for the table's writers. If one of them waits for its rows, it has to notice the deadlock.
+func TestPurgeFindsDeadlock(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	first, second := suite.Connect(t), suite.Connect(t)
+	const purge = "DELETE FROM r WHERE ts BETWEEN '2000-01-01' AND '2024-01-02 23:00+00'"
+	for _, end := range []string{"COMMIT", "SELECT drop_chunks('r', timestamptz '2024-01-09')"} {
+		script(t, first, readings+"SET lock_timeout = '20s'\nBEGIN\n"+purge)
+		done := make(chan error, 1)
+		go func() {
+			_, err := second.Exec(t.Context(), "BEGIN; "+purge+"; COMMIT")
+			done <- err
+		}()
+		fastitest.AwaitValue(t, suite.DSN(), "SELECT count(*)::text FROM pg_locks WHERE NOT granted", "1")
+		script(t, first, end+" -- 40P01\nROLLBACK")
+		require.NoError(t, <-done)
+		script(t, first, sums[1:]+"384 504")
 	}
 }
