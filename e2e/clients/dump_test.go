@@ -228,7 +228,7 @@ func lines(dump string) []string {
 	return all
 }
 
-// TestDumpRollupWithoutHistory: a restored continuous aggregate does not inherit a gc_ttl that its
+// TestDumpRollupWithoutHistory: a restored continuous aggregate does not inherit a gc_ttl or a time_zone that its
 // source got later.
 func TestDumpRollupWithoutHistory(t *testing.T) {
 	gotest.Slow(t)
@@ -236,7 +236,7 @@ func TestDumpRollupWithoutHistory(t *testing.T) {
 	restore(t, first, `
 		CREATE TABLE ticks (ts timestamptz);
 		CREATE MATERIALIZED VIEW counted WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), count(*) FROM ticks GROUP BY 1;
-		ALTER TABLE ticks SET (gc_ttl = '1 hour');`)
+		ALTER TABLE ticks SET (gc_ttl = '1 hour', time_zone = 'Asia/Tokyo');`)
 	restore(t, second, dump(t, first))
 	require.Equal(t, lines(dump(t, first)), lines(dump(t, second)))
 }

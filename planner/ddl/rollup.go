@@ -97,6 +97,9 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 	if err != nil {
 		return nil, err
 	}
+	if !isDumped { // a dump names the zone, if there is one
+		rows.Zone = b.View().RollupSource(o).Zone
+	}
 	rows = addRollupTable(c, o, rows)
 	state := addRollupTable(c, o, &schema.Table{
 		Time: -1, Partitions: 1, Key: []int{0},
@@ -165,7 +168,6 @@ func (b *binder) rollupRows(o *schema.Object, def bind.RollupDefinition) (*schem
 	t := &schema.Table{
 		Columns: slices.Clone(o.View.Columns), Time: def.BucketColumn, TimeUnit: source.TimeUnit, UnitUnknown: source.UnitUnknown,
 		Origin: source.Origin, FixedOrigin: source.FixedOrigin, MaxRows: defaultMaxRows, Partitions: 1, History: source.History,
-		Zone: source.Zone,
 	}
 	for _, c := range t.Columns {
 		if c.Type.IsPseudo() {
