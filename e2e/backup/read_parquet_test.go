@@ -97,6 +97,32 @@ func TestReadParquet(t *testing.T) {
 		refuses(t, dsn, "42804", "SELECT n FROM "+archived)
 		expect(t, "276", set, "SELECT sum(n) FROM "+archived)
 	})
+	run("the history cannot be reset", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, dropBefore(2), "ALTER TABLE cpu ALTER n TYPE int USING n * 100", "ALTER TABLE cpu RESET (archive_history)")
+		refuses(t, dsn, "42804", "SELECT n FROM "+archived)
+	})
+	run("a deleted file", func(t *testing.T, archived, folder string) {
+		config, err := pgconn.ParseConfig(dsn)
+		require.NoError(t, err)
+		var warnings []string
+		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings = append(warnings, n.Severity+" "+n.Code) }
+		conn, err := pgconn.ConnectConfig(t.Context(), config)
+		require.NoError(t, err)
+		defer func() { _ = conn.Close(t.Context()) }()
+		read := func() []string {
+			warnings = nil
+			require.NoError(t, conn.Exec(t.Context(), "SELECT count(*) FROM "+archived).Close())
+			return warnings
+		}
+		psql(t, dsn, dropBefore(2), dropBefore(3), "BEGIN; "+dropBefore(9)+"; ROLLBACK")
+		require.Empty(t, read())
+		for range 2 { // archive_slices accepts the first loss, and counts the files that are left
+			require.NoError(t, os.Remove(parquetFiles(t, folder)[0]))
+			require.Equal(t, []string{"WARNING 58P01"}, read())
+			psql(t, dsn, archiveTo("cpu", filepath.Dir(folder)))
+			require.Empty(t, read())
+		}
+	})
 	run("a drop after the snapshot", func(t *testing.T, archived, _ string) {
 		psql(t, dsn, dropBefore(2))
 		conn, err := pgconn.Connect(t.Context(), dsn)

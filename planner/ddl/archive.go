@@ -115,13 +115,6 @@ func (b *binder) setArchiveHistory(t *schema.Table, v *option) error {
 	return b.RequireLevel(cluster.LevelArchiveHistory, "the option archive_history")
 }
 
-func clearArchiveHistory(t *schema.Table, _ bool) {
-	t.ArchiveFolders = nil
-	for i := range t.Columns {
-		t.Columns[i].Conversions, t.Columns[i].ArchiveKey = nil, ""
-	}
-}
-
 // conversionOf describes how the values of a column get the type to. using is the bound USING, or else the column. The
 // result is nil if they stay as they are.
 func (b *binder) conversionOf(using expr.Expr, ordinal int, to types.Type) []schema.Conversion {

@@ -213,7 +213,10 @@ var allOptions = []tableOption{
 		clear: func(t *schema.Table, _ bool) { t.Archive = "" },
 		text:  func(t *schema.Table) (string, bool) { return t.Archive, t.Archive != "" },
 	},
-	{name: "archive_history", kind: plainOption, apply: (*binder).setArchiveHistory, clear: clearArchiveHistory, text: archiveHistoryText},
+	{
+		name: "archive_history", kind: plainOption, apply: (*binder).setArchiveHistory, text: archiveHistoryText,
+		clear: func(*schema.Table, bool) {}, // the files stay, and would be misread without it
+	},
 	{
 		name: "max_size", kind: plainOption, column: "int8", apply: (*binder).maxSize,
 		clear: func(t *schema.Table, _ bool) { t.MaxSize = 0 },

@@ -85,10 +85,10 @@ func (s *Service) claim(ctx context.Context, view *catalog.View, t *schema.Table
 		return nil, sqlerr.New(sqlerr.ObjectInUse, "%s is the archive of another table or cluster", fresh.path()).
 			WithHint("Choose another place. If this table replaces that one, pass take_over => true.")
 	}
+	if holder != nil {
+		files = slices.DeleteFunc(files, func(f shelf.File) bool { return !holder.isFinal(f.Piece) })
+	}
 	if holder == nil || holder.Table != t.ID {
-		if holder != nil {
-			files = slices.DeleteFunc(files, func(f shelf.File) bool { return !holder.isFinal(f.Piece) })
-		}
 		if err := s.checkNotArchived(t, files); err != nil {
 			return nil, err
 		}
@@ -101,9 +101,11 @@ func (s *Service) claim(ctx context.Context, view *catalog.View, t *schema.Table
 	if holder != nil {
 		return holder, s.update(ctx, holder, func(r *record) error {
 			r.Table, r.Place, r.Failure = t.ID, location, ""
+			r.FinalFiles = len(slices.DeleteFunc(slices.Clone(files), func(f shelf.File) bool { return !r.isFinal(f.Piece) }))
 			return nil
 		})
 	}
+	fresh.FinalFiles = len(files)
 	// The record comes first, because a label without one would need take_over at the next attempt.
 	data, err := fresh.encode()
 	if err == nil {

@@ -226,7 +226,10 @@ func (s *Service) resolveFlags(ctx context.Context, storage schema.TableID, with
 				if !isFlagged(p) || !expired.touch(&p) {
 					p.IsDropping = p.IsDropping && (!withdraws || p.Storage != storage)
 					pending = append(pending, p)
-				} else if w := r.Waiting; w != nil && p.overlaps(w.Start, w.Start+1) {
+					continue
+				}
+				r.FinalFiles += p.Files
+				if w := r.Waiting; w != nil && p.overlaps(w.Start, w.Start+1) {
 					r.Waiting = nil
 				}
 			}

@@ -91,8 +91,16 @@ func (a *archiveScan) Open(q *op.Context) (err error) {
 	if a.folder, err = open(q.Go, records[i]); err != nil {
 		return errArchive(t, err)
 	}
+	expected := a.folder.FinalFiles // from before the listing, which may miss later files
 	if a.files, err = s.finalFiles(q.Go, t, a.folder); err != nil {
 		return err
+	}
+	// This is no error, because users may delete old files, as a lifecycle rule of a bucket does.
+	if missing := expected - len(a.files); missing > 0 && q.Notice != nil {
+		warning := sqlerr.New(undefinedFile, "the archive of \"%s\" lacks %d of its %d files, whose rows are left out", t.Name, missing, expected).
+			WithHint("If they were removed on purpose, call fasti.archive_slices again.")
+		warning.Severity = "WARNING"
+		q.Notice(warning)
 	}
 	a.restrictTimes()
 	if err := a.checkSnapshot(); err != nil {

@@ -40,6 +40,9 @@ type record struct {
 	// Pending has at most maxPending pieces, in no order.
 	Pending   []piece     `json:"pending,omitempty"`
 	Abandoned []abandoned `json:"abandoned,omitempty"`
+	// FinalFiles is how many files of dropped rows the folder has at least, unless a user has removed some.
+	// Claim counts them, and each final piece adds its own. Earlier releases leave the field out.
+	FinalFiles int `json:"final_files,omitempty"`
 	// Failure is the error of the last Prepare, or "".
 	Failure string `json:"failure,omitempty"`
 	// Waiting is nil unless a Prepare has begun with a slice that is still there.
