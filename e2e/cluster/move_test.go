@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -154,7 +153,9 @@ func TestMoveShards(t *testing.T) {
 		a.run("CREATE TABLE turn (id int PRIMARY KEY, n int); INSERT INTO turn VALUES (1, 0), (2, 0)")
 		b.run("BEGIN; DECLARE c CURSOR FOR SELECT n FROM turn ORDER BY id FOR UPDATE")
 		// The cursor has locked its table in ROW SHARE, as in PostgreSQL, so a move has to wait for it.
-		a.requireFailure("55000", fmt.Sprintf("SELECT fasti.move_shards('turn', %s)", a.run(freeGroup, "turn")))
+		_, err := a.try("SELECT fasti.move_shards('turn', %s)", a.run(freeGroup, "turn"))
+		requireState(t, "55000", err)
+		require.ErrorContains(t, err, "cannot move the shards: other transactions keep the table locked")
 		b.run("COMMIT")
 		a.move("turn", "")
 		b.run("BEGIN; DECLARE c CURSOR FOR SELECT n FROM turn ORDER BY id FOR UPDATE")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -74,11 +75,18 @@ func (m *Mover) serveRequest(ctx context.Context, _ *replica.Group, in *wire.Rea
 	err := m.Move(ctx, u, to, cluster.MoveRequested)
 	if err == nil {
 		m.requested.Store(u.Shards[0].Table, nil)
-	} else if !errors.Is(err, cluster.ErrCannotMove) {
-		// Keep only the text: the caller must not take another group's failure for the manager's.
-		err = fmt.Errorf("%w: %s", cluster.ErrCannotMove, err.Error())
 	}
-	return err
+	return m.explain(err)
+}
+
+// explain logs an error that has no reason for the client, and replaces it. The caller must not take another
+// group's failure for the manager's either.
+func (m *Mover) explain(err error) error {
+	if err == nil || errors.Is(err, cluster.ErrCannotMove) {
+		return err
+	}
+	m.opts.Logger.Warn("failed to move shards", slog.Any("error", err))
+	return fmt.Errorf("%w: a node or a group has failed or was too slow; the manager's log has the details", cluster.ErrCannotMove)
 }
 
 func isMoving(view *cluster.View, u cluster.Unit) bool {
@@ -111,10 +119,7 @@ func (m *Mover) serveTidy(ctx context.Context, _ *replica.Group, in *wire.Reader
 	if err == nil {
 		err = m.tidy(ctx, storage)
 	}
-	if err != nil { // only the text, as in serveRequest
-		return fmt.Errorf("%w: %s", cluster.ErrCannotMove, err.Error())
-	}
-	return nil
+	return m.explain(err)
 }
 
 // SetBalancing says whether the manager starts moves by itself.

@@ -142,7 +142,7 @@ func (m *Mover) lockWriters(ctx context.Context, tx *txn.Txn, storage schema.Tab
 		case errors.Is(err, txn.ErrTableGone):
 			return since, errTableGone
 		case attempt >= min(lockAttempts+int(copied/bytesPerAttempt), maxLockAttempts):
-			return since, fmt.Errorf("%w: failed to lock the table against its writers: %s", cluster.ErrCannotMove, err.Error())
+			return since, fmt.Errorf("%w: other transactions keep the table locked, or a node does not answer", cluster.ErrCannotMove)
 		}
 		select {
 		case <-time.After(lockPause):
