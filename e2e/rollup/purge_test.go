@@ -218,3 +218,23 @@ func TestPurgeFindsDeadlock(t *testing.T) {
 		script(t, first, sums[1:]+"384 504")
 	}
 }
+
+// A purge that could not take its turn in advance gives up at its commit, and waits for its turn the next time.
+func TestPurgeGivesWay(t *testing.T) {
+	gotest.Slow(t)
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	first, second := suite.Connect(t), suite.Connect(t)
+	script(t, first, readings+`SELECT add_continuous_aggregate_policy('c', interval '3 days', NULL, interval '1 hour')
+		BEGIN; DELETE FROM r WHERE dev = 1 AND ts < '2024-01-03'`)
+	script(t, second, "SET lock_timeout = '20s'\nBEGIN; DELETE FROM r WHERE dev = 9; COMMIT -- 40P01")
+	done := make(chan error, 1)
+	go func() {
+		_, err := second.Exec(t.Context(), "BEGIN; DELETE FROM r WHERE dev = 9; COMMIT")
+		done <- err
+	}()
+	fastitest.AwaitValue(t, suite.DSN(), "SELECT count(*)::text FROM pg_locks WHERE NOT granted", "1")
+	script(t, first, "COMMIT")
+	require.NoError(t, <-done)
+	script(t, first, sums[1:]+"432 504")
+}

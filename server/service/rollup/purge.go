@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
@@ -16,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/lex"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -83,6 +85,14 @@ func (p *purge) keepHistory(ctx context.Context) (kept []*schema.Object, err err
 	}
 	if len(freezing) == 0 {
 		return nil, nil
+	}
+	// Two purges that commit at once would wait for each other's writes. A search would take long to find that
+	// deadlock, because their waits yield, so the later one gives up here.
+	if err := p.Txn.LockTable(ctx, p.source.Storage(), tablelock.ShareUpdateExclusive, false); errors.Is(err, replica.ErrLockTimeout) {
+		return nil, sqlerr.New(sqlerr.DeadlockDetected, "deadlock detected").WithHint("Run the transaction again.").
+			WithDetail("Another transaction is purging or maintaining \"%s\".", p.source.Name)
+	} else if err != nil {
+		return nil, err
 	}
 	// Most of the work is done while the source's writers still go on.
 	for _, r := range freezing {

@@ -63,6 +63,7 @@ func (r *Runner) keepHistory(ctx context.Context) error {
 		return err
 	}
 	kept, err := r.rollupWriter().KeepHistory(ctx, r.Tx.deletions)
+	r.awaitsPurges = err != nil && sqlerr.Code(r.Translate(err)) == sqlerr.DeadlockDetected
 	for _, o := range kept {
 		notice := sqlerr.New(sqlerr.SuccessfulCompletion, "continuous aggregate \"%s\" keeps the buckets of the deleted old rows", o.Name).
 			WithHint("To erase them, call refresh_continuous_aggregate with thaw => true, TRUNCATE the table, or run SET fasti.erase_history = on before deleting.")

@@ -66,6 +66,9 @@ type Runner struct {
 	// terminate is pgwire.Startup.Terminate.
 	terminate func(*sqlerr.Error)
 
+	// awaitsPurges says that the session's last purge has met a deadlock, so its next deletion waits for its turn.
+	awaitsPurges bool
+
 	// values is the result of ValueFormat for valuesKey, and dated is that of ValuesNow, or nil.
 	values, dated *value.Settings
 	valuesKey     lookupKey

@@ -106,7 +106,7 @@ func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
 	// and is rarely a purge.
 	isConsumer := len(p.Fields) > 0 && p.Locks != ""
 	for id, how := range p.Deletes {
-		if t := r.Tx.View().TableByID(id); t != nil && how.Choice == bound.ByAge && !isConsumer && !r.bypass().Deletes {
+		if t := r.Tx.View().TableByID(id); t != nil && (how.Choice == bound.ByAge || r.awaitsPurges) && !isConsumer && !r.bypass().Deletes {
 			lock(t.Storage(), tablelock.ShareUpdateExclusive)
 		}
 	}
