@@ -128,6 +128,13 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "`FOR KEY SHARE` fails with 40001 for a row that has changed since the snapshot, even if its keys are the same.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.level(d.session()) != "" && strings.HasSuffix(d.got(), "ERROR 40001") && d.hasOverlappedCommit() &&
+				d.isInTransaction(d.session(), `KEY SHARE`) && d.isAbout(`KEY SHARE|^FETCH`)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "A key can be removed once the rows that referred to it are gone, even if the snapshot still has them.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			return d.level(d.session()) != "" && d.want() == "ERROR 40001" && d.hasFeature("FOREIGN KEY") && d.hasOverlappedCommit() &&
@@ -199,8 +206,10 @@ var acceptedDifferences = []acceptedDifference{
 	{
 		page: "transactions.md", sentence: "the `COMMIT` of a transaction with DDL waits for the other writers of the tables in which it has locked rows",
 		applies: func(_ *lockStep, d *divergence) bool {
+			locksRows := d.isInTransaction(d.session(), ` FOR (UPDATE|NO|SHARE|KEY)|UPDATE.*counted\(|DO UPDATE`) ||
+				(d.hasFeature("TRIGGER stamp") || d.hasFeature("FOREIGN KEY")) && d.isInTransaction(d.session(), writesRows.String())
 			return *nodeCount > 1 && d.isAbout(`^COMMIT`) && (d.got() == waits || d.got() == "ERROR 55P03") &&
-				d.isInTransaction(d.session(), `^(ALTER|CREATE|COMMENT|TRUNCATE)`) && d.isInTransaction(d.session(), ` FOR (UPDATE|NO|SHARE|KEY)|UPDATE.*counted\(`)
+				d.isInTransaction(d.session(), `^(ALTER|CREATE|COMMENT|TRUNCATE)`) && locksRows
 		},
 	},
 	{
@@ -278,7 +287,8 @@ var acceptedDifferences = []acceptedDifference{
 			}
 			// PostgreSQL checks the foreign keys of a row again if the same transaction has written it before.
 			isWeaker := strings.HasSuffix(d.aspect, " marks") && d.isAboutLocks() || isStopped.MatchString(d.want()) || d.want() == "ERROR 23503"
-			return isWeaker && d.hasFeature("FOREIGN KEY") && d.matchesTransaction(d.session(), secondWrite)
+			hasMoved := strings.Contains(d.schema[1], "PARTITION BY") && d.isInAnyTransaction(`UPDATE jobs t1 SET id =`)
+			return isWeaker && d.hasFeature("FOREIGN KEY") && (hasMoved || d.matchesTransaction(d.session(), secondWrite))
 		},
 	},
 }
