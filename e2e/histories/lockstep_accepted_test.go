@@ -280,6 +280,14 @@ var acceptedDifferences = []acceptedDifference{
 		applies: (*lockStep).isBoundToFail,
 	},
 	{
+		page: "transactions.md", sentence: "With such a trigger, an `UPDATE` that does change a key holds the weaker lock while it waits for the stronger one.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			waiter := d.released()
+			return d.hasFeature("TRIGGER stamp") && waiter != "" && waiter != d.session() && (d.isAboutLocks() || d.isAbout(`SKIP LOCKED`)) &&
+				regexp.MustCompile(`SET (id|q|u) =`).MatchString(d.statement(waiter).sql)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "An `UPDATE` that leaves the values of a key alone never takes the locks for a change of that key.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			if d.kind() == "strengths" && d.hasFeature("TRIGGER stamp") && d.isAbout(`SET (id|q|u) =`) {

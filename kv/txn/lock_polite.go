@@ -32,6 +32,9 @@ func (t *Txn) LockTableYielding(ctx context.Context, storage schema.TableID, m t
 		ctx, cancel = context.WithTimeoutCause(ctx, t.Timeout, replica.ErrLockTimeout)
 		defer cancel()
 	}
+	// Each single wait is shorter than the usual timeout, so none would ever search for a deadlock.
+	defer func(usual time.Duration) { t.DeadlockTimeout = usual }(t.DeadlockTimeout)
+	t.DeadlockTimeout = tablelock.YieldTime / 10
 	return t.db.lockPolitely(ctx, storage, math.MaxInt64, nil, func(wait lockWait) error {
 		if err := t.usable(); err != nil {
 			return err

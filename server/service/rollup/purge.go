@@ -101,7 +101,6 @@ func (p *purge) keepHistory(ctx context.Context) (kept []*schema.Object, err err
 		}
 	}
 	// A row that has passed the gate before its bucket freezes, but commits afterwards, would never be counted.
-	p.Txn.DeadlockTimeout = tablelock.YieldTime / 10 // each single wait is shorter than the usual timeout
 	if err := p.Txn.LockTableYielding(ctx, p.source.Storage(), tablelock.Share); err != nil {
 		return nil, err
 	}

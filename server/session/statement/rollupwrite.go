@@ -130,7 +130,6 @@ func (r *Runner) confirmClaims(ctx context.Context) error {
 // buckets again before they admit another row.
 func (r *Runner) renewDescriptor(ctx context.Context, t *schema.Table) error {
 	r.Tx.CatalogTx()
-	r.Tx.Txn().DeadlockTimeout = tablelock.YieldTime / 10 // each single wait is shorter than the usual timeout
 	if err := r.Tx.Txn().ChangeTableYielding(ctx, t.Storage(), tablelock.Redefine); err != nil {
 		return err
 	}

@@ -73,7 +73,6 @@ func (tx *Transaction) DropsSlice(t *schema.Table, start int64) bool {
 func (tx *Transaction) LockForDrop(ctx context.Context, t *schema.Table) error {
 	r := tx.runner
 	x := tx.Txn()
-	x.DeadlockTimeout = tablelock.YieldTime / 10 // each single wait is shorter than the usual timeout
 	if err := x.ChangeTableYielding(ctx, t.Storage(), tablelock.AccessExclusive); err != nil && !errors.Is(err, txn.ErrTableGone) {
 		return r.Translate(err)
 	}

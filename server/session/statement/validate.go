@@ -65,7 +65,6 @@ func (r *Runner) lockValidated(ctx context.Context, p *Plan) error {
 			continue
 		}
 		t := r.Tx.Txn()
-		t.DeadlockTimeout = tablelock.YieldTime / 10 // each single wait is shorter than the usual timeout
 		if err := t.ChangeTableYielding(ctx, id, modeFor(r.Tx.View(), id, r.Tx.validated, tablelock.Redefine)); err != nil {
 			return err
 		}
