@@ -60,23 +60,24 @@ func (s *Values) Bytes() int64 { return s.rows.Bytes() + int64(cap(s.words))*8 }
 // Finder finds the places of values. It may be used beside other Finders.
 type Finder struct {
 	values *Values
+	key    key // its own, because a key has the memory in which it rewrites a value
 	probe  *vector.Builder
 	words  []uint64 // of the values to find
 }
 
 // Finder returns a Finder; the values do not change any more.
 func (s *Values) Finder() *Finder {
-	return &Finder{values: s, probe: vector.NewBuilder(s.rows.Columns()[0].Kind), words: make([]uint64, vector.MaxRows)}
+	return &Finder{values: s, key: newKey(s.key.typ, false, false), probe: vector.NewBuilder(s.rows.Columns()[0].Kind), words: make([]uint64, vector.MaxRows)}
 }
 
 // Take takes the values to find: those of the rows in sel, none of them NULL, of v,
 // which has n rows. They are numbered as in sel.
 func (f *Finder) Take(v *vector.Vector, n int, sel []uint16) error {
 	f.probe.Reset()
-	if err := f.values.key.keep(f.probe, v, n, sel); err != nil {
+	if err := f.key.keep(f.probe, v, n, sel); err != nil {
 		return err
 	}
-	fill(&f.values.key, f.words, vector.Rows{N: len(sel)}.Selection(), f.probe.Columns()[0], 0)
+	fill(&f.key, f.words, vector.Rows{N: len(sel)}.Selection(), f.probe.Columns()[0], 0)
 	return nil
 }
 
@@ -85,7 +86,7 @@ func (f *Finder) Take(v *vector.Vector, n int, sel []uint16) error {
 // none is.
 func (f *Finder) Find(i int, from, to uint32, orEqual bool) uint32 {
 	word, words := f.words[i], f.values.words
-	k := &f.values.key
+	k := &f.key
 	for from < to {
 		mid := from + (to-from)/2
 		c := cmp.Compare(words[mid], word)
