@@ -123,7 +123,7 @@ func (m *merging) join(s *ast.Merge) error {
 		for _, c := range source.Cols() {
 			marked.Exprs, marked.Out = append(marked.Exprs, c.Ref()), append(marked.Out, c)
 		}
-		source, m.hasSource = marked, marker.Ref()
+		source, m.hasSource = m.optional(marked, m.unmatched.items), marker.Ref()
 		kind = map[physical.JoinKind]physical.JoinKind{physical.Inner: physical.Left, physical.Right: physical.Full}[kind]
 	}
 	on, subs := m.matched.in(inOn), []attachment(nil)

@@ -29,13 +29,19 @@ func (b *Binder) returning(list *[]ast.Target, t *schema.Table, sc *scope, remov
 	var subs []attachment
 	sc = sc.in(inReturning)
 	sc.items = slices.Clone(sc.items)
-	if target := *sc.items[0]; !target.hides {
-		oid, err := b.returnedTableOID(t, &target, *list)
+	for i, it := range sc.items {
+		if it.hides || i > 0 && !it.isVersion {
+			continue
+		}
+		row := *it
+		oid, err := b.returnedTableOID(t, &row, *list)
 		if err != nil {
 			return r, err
 		}
-		target.system = []itemCol{oid, removed}
-		sc.items[0] = &target
+		if row.system = []itemCol{oid}; i == 0 {
+			row.system = append(row.system, removed)
+		}
+		sc.items[i] = &row
 	}
 	sc.scalars = &subs
 	if b.viewing.records() {

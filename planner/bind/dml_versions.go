@@ -42,7 +42,7 @@ func (b *Binder) withVersions(sc *scope, names ast.RowVersions, before, after *i
 			continue
 		}
 		row := *v.row
-		row.name, row.namespace, row.relSeen, row.colsSeen = name, "", true, false
+		row.name, row.namespace, row.relSeen, row.colsSeen, row.isVersion = name, "", true, false, true
 		if row.system = nil; row.table == "" {
 			row.table = v.row.name
 		}

@@ -94,6 +94,7 @@ type item struct {
 	hides     bool // a view that is written through: system has the columns of its table
 	self      bool // the working table of a recursive query
 	scalar    bool // a function of single values, which are its whole rows
+	isVersion bool // OLD or NEW in a RETURNING list
 
 	// sure is a column that is never NULL, if one is known; present is one that is NULL
 	// only where an outer join has found no row, nil where none can miss one.
@@ -272,7 +273,9 @@ func (b *Binder) column(e *ast.ColumnRef, sc *scope) (expr.Expr, error) {
 	for s := sc; s != nil; s = s.parent {
 		var found []itemCol
 		for _, it := range s.items {
-			found = append(found, it.systemColumn(name)...)
+			if !it.isVersion {
+				found = append(found, it.systemColumn(name)...)
+			}
 		}
 		if len(found) > 1 {
 			return nil, sqlerr.New(sqlerr.AmbiguousColumn, "column reference \"%s\" is ambiguous", name).At(e.Pos)
