@@ -28,10 +28,11 @@ func (c *Candle) Merge(o *Candle) {
 	if o.Close.Time > c.Close.Time || o.Close.Time == c.Close.Time && cmp.Less(o.Close.Value, c.Close.Value) {
 		c.Close = o.Close
 	}
-	if by := cmp.Compare(o.High.Value, c.High.Value); by > 0 || by == 0 && o.High.Time < c.High.Time {
+	// The prices are negated because cmp.Compare takes NaN for the least value, and SQL for the greatest.
+	if by := cmp.Compare(-c.High.Value, -o.High.Value); by > 0 || by == 0 && o.High.Time < c.High.Time {
 		c.High = o.High
 	}
-	if by := cmp.Compare(o.Low.Value, c.Low.Value); by < 0 || by == 0 && o.Low.Time < c.Low.Time {
+	if by := cmp.Compare(-c.Low.Value, -o.Low.Value); by < 0 || by == 0 && o.Low.Time < c.Low.Time {
 		c.Low = o.Low
 	}
 	c.Ticks, c.Traded = addCounts(c.Ticks, o.Ticks), addCounts(c.Traded, o.Traded)
