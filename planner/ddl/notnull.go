@@ -3,6 +3,7 @@ package ddl
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -19,7 +20,13 @@ func NotNullName(t *schema.Table, c *schema.Column) string {
 	if k := t.UnvalidatedNotNull(c.ID); k != nil && !c.NotNull {
 		return k.Name
 	}
-	return freeName(relationName(t.Name, c.Name, "not_null"), func(name string) bool { return HasConstraint(t, name) })
+	name := relationName(t.Name, c.Name, "not_null")
+	// Long names are cut, and may then be equal. The later column adds its position.
+	if i := t.Column(c.Name); i > 0 && len(name) < len(t.Name+"_"+c.Name+"_not_null") &&
+		slices.ContainsFunc(t.Columns[:i], func(o schema.Column) bool { return relationName(t.Name, o.Name, "not_null") == name }) {
+		name = relationName(t.Name, c.Name, "not_null"+strconv.Itoa(i))
+	}
+	return freeName(name, func(name string) bool { return HasConstraint(t, name) })
 }
 
 // setNotNull makes column i NOT NULL, which validates and replaces a NOT NULL that is NOT VALID. The

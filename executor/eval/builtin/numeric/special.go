@@ -16,12 +16,20 @@ func SpecialEntries() kernel.Table {
 		"erf(float8)":    special(portable.Erf),
 		"erfc(float8)":   special(portable.Erfc),
 		"gamma(float8)":  special(portable.Gamma),
-		"lgamma(float8)": special(portable.Lgamma),
+		"lgamma(float8)": special(lgamma),
 		"to_bin(int4)":   inBase(2, math.MaxUint32),
 		"to_bin(int8)":   inBase(2, math.MaxUint64),
 		"to_oct(int4)":   inBase(8, math.MaxUint32),
 		"to_oct(int8)":   inBase(8, math.MaxUint64),
 	}
+}
+
+// lgamma follows C, where the result for -Infinity is positive.
+func lgamma(x float64) float64 {
+	if math.IsInf(x, 0) {
+		return math.Inf(1)
+	}
+	return portable.Lgamma(x)
 }
 
 // special is the entry of a function that must be finite for a finite argument.
