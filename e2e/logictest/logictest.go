@@ -107,7 +107,7 @@ func (o outcome) same(got outcome) bool {
 func near(a, b string) bool {
 	x, errX := strconv.ParseFloat(a, 64)
 	y, errY := strconv.ParseFloat(b, 64)
-	return errX == nil && errY == nil && math.Abs(x-y) <= floatTolerance*math.Abs(x)
+	return errX == nil && errY == nil && !math.IsInf(x, 0) && math.Abs(x-y) <= floatTolerance*math.Abs(x)
 }
 
 // parse reads a file.

@@ -157,6 +157,7 @@ func TestSame(t *testing.T) {
 	} {
 		require.Equal(t, want, o.same(outcome{types: o.types, rows: []string{row}}), row)
 	}
+	require.False(t, near("Infinity", "-Infinity"))
 }
 
 // Rows are compared of every statement that returns some: one that is not said to
