@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dejaq/fasti/cmd/internal/connstring"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -171,10 +172,7 @@ func followJob(ctx context.Context, client *sqlClient, kind string, id uint64) e
 				fmt.Println(line)
 			}
 		}
-		select {
-		case <-time.After(progressEvery):
-		case <-ctx.Done():
-		}
+		_ = tick.Sleep(ctx, progressEvery)
 	}
 }
 

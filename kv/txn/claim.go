@@ -19,6 +19,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // This file makes table locks work across nodes. Modes up to RowExclusive do not conflict with each
@@ -134,10 +135,8 @@ func (db *DB) lockByClaim(ctx context.Context, o *tablelock.Holder, storage sche
 		if !errors.Is(err, errYield) {
 			return err
 		}
-		select {
-		case <-time.After(claimYield):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := tick.Sleep(ctx, claimYield); err != nil {
+			return err
 		}
 	}
 }

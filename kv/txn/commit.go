@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -528,10 +529,8 @@ func (cm *Committer) learn(g *route.Group, attempt schema.Timestamp, again func(
 			}
 		}
 		if !hopeless(err) {
-			select {
-			case <-time.After(learnPause):
+			if tick.Sleep(ctx, learnPause) == nil {
 				continue
-			case <-ctx.Done():
 			}
 			// The client hears ErrUnknown now. endUnknown keeps the locks, and goes on trying.
 			cm.settleLater = func(ctx context.Context) bool {

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // A client's node, its origin, may forward a statement to the leader of its rows. This file is the origin's
@@ -283,10 +284,7 @@ func (f *forwarding) cancel(streaming context.Context, hangUp context.CancelCaus
 		call, end := context.WithTimeout(f.db.halted, time.Second)
 		_, _ = f.db.Network().Call(call, f.node, methodCancelForward, f.id[:])
 		end()
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		_ = tick.Sleep(ctx, pause)
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // Registry is the part of *live.Registry that a DB uses.
@@ -168,10 +169,8 @@ func (p *peerState) close() {
 // only this node knows, after which other coordinators may begin.
 func (db *DB) Share(ctx context.Context) error {
 	for !db.claims.stopPrivate(&db.peers.shared) {
-		select {
-		case <-time.After(claimsEvery):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := tick.Sleep(ctx, claimsEvery); err != nil {
+			return err
 		}
 	}
 	return nil

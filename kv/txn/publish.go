@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // With is what CommitWith passes to the change of the metadata that commits together with the rows.
@@ -199,9 +200,7 @@ func decide(ctx context.Context, txn replica.TxnID, anchor *route.Group) (replic
 		if err == nil || errors.Is(err, replica.ErrClosed) || errors.Is(err, replica.ErrTxnUnknown) {
 			return o, err
 		}
-		select {
-		case <-time.After(resolvePause):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, resolvePause) != nil {
 			return o, errors.Join(err, ctx.Err())
 		}
 	}

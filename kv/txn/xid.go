@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
@@ -15,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // An XID is the number by which SQL knows a transaction, as pg_current_xact_id returns it. It is made from a
@@ -249,10 +249,8 @@ func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Time
 		if err = Errors().Decode(err); errors.Is(err, replica.ErrTooOld) {
 			return nil, err
 		}
-		select {
-		case <-time.After(learnPause):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if err := tick.Sleep(ctx, learnPause); err != nil {
+			return nil, err
 		}
 	}
 	return nil, fmt.Errorf("%w: node %d has stopped since the snapshot was taken", ErrLost, c.Node)

@@ -7,6 +7,6 @@
 // The wall clock only chooses the length of a pause, which is then measured by the monotonic clock.
 // A wrong or jumping clock can therefore neither stop a job nor make it spin.
 //
-// The nodes of a cluster wake up together too. Raft's clock must not use this package, because
+// The nodes of a cluster wake up together too. Raft's clock must not use Until or After, because
 // followers that time out at the same instant split their votes.
 package tick

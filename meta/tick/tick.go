@@ -1,6 +1,9 @@
 package tick
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // maxStep is the coarsest grid. Longer intervals end on a whole second, and so keep their length.
 const maxStep = time.Second
@@ -14,3 +17,14 @@ func Until(interval time.Duration) time.Duration {
 
 // After is time.After with the pause that Until returns.
 func After(interval time.Duration) <-chan time.Time { return time.After(Until(interval)) }
+
+// Sleep waits for exactly d, or until ctx ends. It returns the cause of that end, or nil while ctx is live.
+func Sleep(ctx context.Context, d time.Duration) error {
+	if d > 0 {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
+}

@@ -10,15 +10,6 @@ import (
 	"github.com/dejaq/fasti/kv/base/background"
 )
 
-// sleep waits for d, and reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // startJobs registers background jobs, which run until their owner ends.
 func (n *Node) startJobs(owner *closers, jobs ...background.Job) {
 	stop := n.jobs.Start(context.Background(), jobs...)

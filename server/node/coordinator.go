@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/node/datadir"
 	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/server/protocol/pgoutput"
@@ -218,7 +219,7 @@ func (n *Node) awaitSharing(ctx context.Context) error {
 		if all := v.Coordinators(); !v.Alone() || len(all) == 1 && all[0].Node == n.self.Node {
 			return nil
 		}
-		if !sleep(ctx, pollEvery) {
+		if tick.Sleep(ctx, pollEvery) != nil {
 			return fmt.Errorf("wait for the first node to end its schema changes: %w", context.Cause(ctx))
 		}
 	}
@@ -379,7 +380,7 @@ func (n *Node) stopCoordinator(ctx context.Context) error {
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		for end := time.Now().Add(haltAfter); !n.hasEnded(c) && c.db.Connected() && time.Now().Before(end); {
-			if !sleep(ctx, pollEvery) {
+			if tick.Sleep(ctx, pollEvery) != nil {
 				break
 			}
 		}

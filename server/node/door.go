@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/node/peer"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -87,7 +88,7 @@ func (d *door) wait(c client) {
 		case time.Now().After(deadline):
 			d.refuse.ServeConn(c.Conn)
 			return
-		case !sleep(d.n.closing, pollEvery/5):
+		case tick.Sleep(d.n.closing, pollEvery/5) != nil:
 			_ = c.Close()
 			return
 		}

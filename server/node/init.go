@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"time"
 
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node/peer"
 )
@@ -42,9 +42,7 @@ func Init(ctx context.Context, addresses []string, token string) (founded bool, 
 		if hopeless {
 			return false, lastRound
 		}
-		select {
-		case <-time.After(joinPause + rand.N(joinPause)): // random, to part two inits that collide
-		case <-ctx.Done():
+		if tick.Sleep(ctx, joinPause+rand.N(joinPause)) != nil { // random, to part two inits that collide
 			return false, lastRound
 		}
 	}

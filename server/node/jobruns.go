@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/service/monitor"
@@ -54,7 +55,7 @@ func (s *jobSupervisor) supervise(j *policy.Job, cancel context.CancelCauseFunc)
 	// Like PostgreSQL's autovacuum, a long run gives way to DDL. Otherwise a continuous aggregate
 	// with an endless query could not be dropped.
 	stop := spawn(func(ctx context.Context) {
-		for wanted := false; sleep(ctx, yieldEvery); {
+		for wanted := false; tick.Sleep(ctx, yieldEvery) == nil; {
 			before := wanted
 			if wanted = s.isAwaited(j); wanted && before {
 				cancel(sqlerr.New(sqlerr.LockNotAvailable, "canceling job because a statement needs the lock of its table"))

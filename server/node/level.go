@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // This file has the steps of an upgrade that cannot be undone, all of which --hold-level prevents.
@@ -50,7 +51,7 @@ func (n *Node) liftLevel(ctx context.Context) error {
 				slog.Any("nodes", others), slog.Uint64("cluster_level", uint64(before)), slog.Int("needed_level", cluster.MinLevel))
 			logged = others
 		}
-		if !sleep(ctx, followEvery) {
+		if tick.Sleep(ctx, followEvery) != nil {
 			return context.Cause(ctx)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/etcd/etcdserver"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/config"
 )
 
@@ -74,7 +75,7 @@ func (n *Node) awaitMetadata(ctx context.Context, step func(context.Context) err
 		if failure.isNew(ctx, err) {
 			n.log.Warn("waiting for the metadata store", slog.Any("error", err))
 		}
-		if !sleep(ctx, retryPause) {
+		if tick.Sleep(ctx, retryPause) != nil {
 			return errors.Join(context.Cause(ctx), err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/node/peer"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -53,7 +54,7 @@ func (n *Node) rotateSecret(ctx context.Context) (string, error) {
 	}
 	r := &rotation{n: n}
 	err = r.prepare(ctx, view)
-	for deadline := time.Now().Add(awaitSilentNode); errors.Is(err, errSilent) && time.Now().Before(deadline) && sleep(ctx, joinPause); {
+	for deadline := time.Now().Add(awaitSilentNode); errors.Is(err, errSilent) && time.Now().Before(deadline) && tick.Sleep(ctx, joinPause) == nil; {
 		r = &rotation{n: n}
 		err = r.prepare(ctx, n.cluster.View())
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/node/peer"
 )
 
@@ -179,7 +180,7 @@ func (n *Node) catchUpSecret(ctx context.Context) error {
 		if !logged {
 			n.log.Info("waiting for another node, to learn whether the cluster's secret was rotated")
 		}
-		if !sleep(ctx, joinPause) {
+		if tick.Sleep(ctx, joinPause) != nil {
 			return ctx.Err()
 		}
 	}

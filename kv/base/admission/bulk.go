@@ -3,6 +3,8 @@ package admission
 import (
 	"context"
 	"time"
+
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // The work of a large log entry is done by the replicas' appliers and flushes, which must never wait for a
@@ -77,9 +79,6 @@ func (c *Controller) Rest(ctx context.Context, worked time.Duration) {
 		return
 	}
 	if rest := time.Duration(float64(worked) * min(1/c.Share()-1, maxRestFactor)); rest > 0 {
-		select {
-		case <-time.After(min(rest, maxBulkWait)):
-		case <-ctx.Done():
-		}
+		_ = tick.Sleep(ctx, min(rest, maxBulkWait))
 	}
 }

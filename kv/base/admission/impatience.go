@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // Clients count as impatient once impatientAfter of their statements have been abandoned, each within
@@ -59,10 +61,8 @@ func (c *Controller) AdmitLogin(ctx context.Context, isClientGone func() bool) b
 		return true
 	}
 	for waited := time.Duration(0); waited < maxOvertaken && !c.takeLogin(waited > 0); waited += loginPoll {
-		select {
-		case <-ctx.Done():
+		if tick.Sleep(ctx, loginPoll) != nil {
 			return false
-		case <-time.After(loginPoll):
 		}
 		if isClientGone() {
 			return false

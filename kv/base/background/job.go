@@ -50,7 +50,8 @@ func Do(f func(context.Context)) func(context.Context) (bool, error) {
 	}
 }
 
-// Signal wakes the job that has this channel as its Wake. It never blocks.
+// Signal wakes the receiver of a channel with room for one signal, such as a job's Wake. It never blocks,
+// because a signal that is already pending has the same effect.
 func Signal(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:

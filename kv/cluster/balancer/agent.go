@@ -76,14 +76,6 @@ func job(name string, step func(context.Context) error) background.Job {
 	return background.Job{Name: name, Class: admission.Vital, Every: lookEvery, Retry: retryPause, Run: background.Step(step)}
 }
 
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
-
 // Configure tells a Host that is about to be opened which replicas a node has according to a view.
 func Configure(o *replica.Options, view *cluster.View) {
 	o.Struck = view.Struck

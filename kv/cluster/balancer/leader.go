@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -110,7 +111,7 @@ func (a *Agent) work(ctx context.Context, l *leadership, desc *cluster.Group, ag
 	}
 	if err != nil && ctx.Err() == nil && l.group.Serving() == l.term {
 		a.opts.Logger.Warn("failed to move a replica or a leader", groupAttr(desc.ID), slog.Any("error", err))
-		sleep(ctx, retryPause)
+		_ = tick.Sleep(ctx, retryPause)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -167,7 +168,7 @@ func handOver(ctx context.Context, l *leadership, to uint64, isNeeded bool) erro
 	}
 	l.group.PrepareTransfer(ctx)
 	if err := transfer(ctx, l, to, isNeeded); err != nil {
-		sleep(ctx, handOverPause)
+		_ = tick.Sleep(ctx, handOverPause)
 		return fmt.Errorf("hand over to node %d: %w", schema.ReplicaNode(to), err)
 	}
 	return nil

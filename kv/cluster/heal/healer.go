@@ -181,10 +181,7 @@ func (h *Healer) handOver(ctx context.Context, g *replica.Group, fit func(replic
 		transfer, cancel := context.WithTimeout(ctx, transferTimeout)
 		defer cancel()
 		if heir := g.Successor(fit); heir != 0 && g.Transfer(transfer, heir) != nil {
-			select {
-			case <-time.After(transferPause):
-			case <-ctx.Done():
-			}
+			_ = tick.Sleep(ctx, transferPause)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -37,10 +38,7 @@ func (h *Healer) scrub(ctx context.Context) error {
 			_ = os.WriteFile(h.opts.ScrubFile, strconv.AppendUint(nil, number, 10), 0o600)
 		}
 		if !background.IsRequested(ctx) {
-			select {
-			case <-time.After(time.Duration(float64(bytes) / scrubRate * float64(time.Second))):
-			case <-ctx.Done():
-			}
+			_ = tick.Sleep(ctx, time.Duration(float64(bytes)/scrubRate*float64(time.Second)))
 		}
 		if background.ShouldStop(ctx) {
 			stop()

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -144,10 +145,8 @@ func (m *Mover) lockWriters(ctx context.Context, tx *txn.Txn, storage schema.Tab
 		case attempt >= min(lockAttempts+int(copied/bytesPerAttempt), maxLockAttempts):
 			return since, fmt.Errorf("%w: other transactions keep the table locked, or a node does not answer", cluster.ErrCannotMove)
 		}
-		select {
-		case <-time.After(lockPause):
-		case <-ctx.Done():
-			return since, context.Cause(ctx)
+		if err := tick.Sleep(ctx, lockPause); err != nil {
+			return since, err
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -254,10 +255,8 @@ func (s *Service) Await(ctx context.Context, rescues []*cluster.Rescue) error {
 			if time.Now().After(end) {
 				return fmt.Errorf("node %d has not restarted group %d; see its log", schema.ReplicaNode(r.Replica), r.Group)
 			}
-			select {
-			case <-time.After(RestartEvery):
-			case <-ctx.Done():
-				return context.Cause(ctx)
+			if err := tick.Sleep(ctx, RestartEvery); err != nil {
+				return err
 			}
 		}
 	}

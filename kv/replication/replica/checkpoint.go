@@ -8,6 +8,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // This file carries the checkpoints of package rowstore through the log.
@@ -85,9 +87,7 @@ func (g *Group) PrepareTransfer(ctx context.Context) {
 		if _, err := l.submit(ctx, cmdRebuild, 0, func(b []byte) []byte { return b }); err != nil {
 			return
 		}
-		select {
-		case <-time.After(g.h.opts.Tick):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, g.h.opts.Tick) != nil {
 			return
 		}
 	}

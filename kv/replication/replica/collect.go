@@ -19,16 +19,8 @@ type Horizons = rowstore.Horizons
 
 // Trim is Collect, but it leaves the garbage in the store to the host's background goroutine.
 func (g *Group) Trim(ctx context.Context, h Horizons) (removed int, err error) {
-	defer signal(g.h.trimmed)
+	defer background.Signal(g.h.trimmed)
 	return g.trimAsLeader(ctx, h)
-}
-
-// signal wakes the goroutine that waits on a channel of capacity 1.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 func (g *Group) trimAsLeader(ctx context.Context, h Horizons) (removed int, err error) {
@@ -67,7 +59,7 @@ func (g *Group) trimAsFollower(ctx context.Context) (removed int, err error) {
 	if leads || told.All == 0 {
 		return 0, nil
 	}
-	defer signal(g.h.trimmed)
+	defer background.Signal(g.h.trimmed)
 	return g.m.rows.Trim(ctx, told, func() error { return nil }, nil)
 }
 

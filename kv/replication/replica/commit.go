@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -197,12 +198,7 @@ func (cm *Committer) landed() {
 	}
 }
 
-func (cm *Committer) wake() {
-	select {
-	case cm.wakeup <- struct{}{}:
-	default:
-	}
-}
+func (cm *Committer) wake() { background.Signal(cm.wakeup) }
 
 // driveCommits proposes the next commit entry on the caller's goroutine, if the committer is idle and
 // the budget has space for an entry. Otherwise it wakes the committer.

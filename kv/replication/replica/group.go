@@ -12,6 +12,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/replication/raftlog"
 	"github.com/dejaq/fasti/kv/storage/store"
@@ -89,7 +90,7 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 		return nil, err
 	}
 	g.m.clock, g.m.movesBegun = &h.commits, &h.movesBegun
-	g.m.told = func() { signal(h.collectable) }
+	g.m.told = func() { background.Signal(h.collectable) }
 	g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm)
 	if g.m.members != nil {
 		g.log.Conf = g.m.members

@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/kv/storage/rowstore"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // Options opens a Host. Log, Data and Node are required.
@@ -330,10 +331,8 @@ func (h *Host) run() {
 func (h *Host) awaitServing() error {
 	for _, g := range h.list() {
 		for g.sole.Load() && g.serving.Load() == 0 {
-			select {
-			case <-h.ctx.Done():
+			if tick.Sleep(h.ctx, 200*time.Microsecond) != nil {
 				return ErrClosed
-			case <-time.After(200 * time.Microsecond):
 			}
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // Members are the replicas of a group, by their IDs in it. An ID is never used again. A replica that
@@ -45,9 +47,7 @@ func (g *Group) ChangeInTerm(ctx context.Context, term uint64, want Members) err
 			return err
 		}
 		// A change has begun: it ends by itself.
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, pause) != nil {
 			return ctx.Err()
 		}
 	}

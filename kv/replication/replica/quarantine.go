@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/raftlog"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // This file keeps a node running whose data store has a damaged file, if other nodes have copies.
@@ -44,9 +45,7 @@ func (g *Group) stopDamaged(cause error) {
 	h.wg.Go(func() {
 		// Close holds changing while it waits for this goroutine.
 		for !h.changing.TryLock() {
-			select {
-			case <-time.After(h.opts.Tick):
-			case <-g.ctx.Done():
+			if tick.Sleep(g.ctx, h.opts.Tick) != nil {
 				return
 			}
 		}

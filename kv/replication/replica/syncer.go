@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/replication/wal"
 )
 
@@ -50,10 +51,7 @@ func (s *syncer) add(answers []answer, after wal.Position) {
 
 func (s *syncer) wakeIfNeeded() {
 	if !s.claimed && len(s.waiting) > 0 {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		background.Signal(s.wake)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // Message is a message of raft.
@@ -171,8 +172,5 @@ func (d *driver) snapshotFailed(to uint64, err error, took time.Duration) {
 			d.resigned.Store(false)
 		}
 	}
-	select {
-	case <-time.After(min(4*took, most)):
-	case <-h.ctx.Done():
-	}
+	_ = tick.Sleep(h.ctx, min(4*took, most))
 }

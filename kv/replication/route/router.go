@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -273,13 +274,7 @@ func (b *Backoff) Wait(ctx context.Context) bool {
 	if time.Now().After(b.deadline) {
 		return false
 	}
-	timer := time.NewTimer(b.pause)
-	defer timer.Stop()
-	b.pause = min(2*b.pause, maxPause)
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	pause := b.pause
+	b.pause = min(2*pause, maxPause)
+	return tick.Sleep(ctx, pause) == nil
 }

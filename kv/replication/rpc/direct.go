@@ -12,7 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // A direct connection carries one call at a time. The caller writes and reads the socket itself,
@@ -116,10 +118,7 @@ func (d *directPool) take() *channel {
 		}
 	}
 	if d.open.Load() < directPerNode {
-		select {
-		case d.wanted <- struct{}{}:
-		default:
-		}
+		background.Signal(d.wanted)
 	}
 	return nil
 }
@@ -149,7 +148,7 @@ func (d *directPool) run(ctx context.Context) {
 				wait = redialMax // the node may run a release without direct connections
 			}
 		}
-		if !pause(ctx, wait) {
+		if tick.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
@@ -210,7 +209,7 @@ func (s *Server) acceptDirect(ctx context.Context, l net.Listener) {
 		conn, err := l.Accept()
 		if err == nil {
 			s.calls.Go(func() { s.serveDirect(ctx, conn) })
-		} else if errors.Is(err, net.ErrClosed) || !pause(ctx, directRedial) {
+		} else if errors.Is(err, net.ErrClosed) || tick.Sleep(ctx, directRedial) != nil {
 			return
 		}
 	}

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -52,10 +55,7 @@ func (l *lane) push(m letter) bool {
 	l.bytes += n
 	l.letters = append(l.letters, m)
 	if len(l.letters) == 1 {
-		select {
-		case l.wake <- struct{}{}:
-		default:
-		}
+		background.Signal(l.wake)
 	}
 	return true
 }
@@ -108,7 +108,7 @@ func (l *lane) run(ctx context.Context) {
 			last = s
 		}
 		wait = min(2*wait+10*time.Millisecond, redialMax)
-		if !pause(ctx, wait) {
+		if tick.Sleep(ctx, wait) != nil {
 			return
 		}
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -272,24 +273,11 @@ func (w *snapshotWriter) Write(b []byte) (n int, err error) {
 		n += len(p)
 		w.sent += int64(len(p))
 		due := time.Duration(float64(w.sent) / float64(w.rate) * float64(time.Second))
-		if !pause(w.st.Context(), due-time.Since(w.begin)) {
+		if tick.Sleep(w.st.Context(), due-time.Since(w.begin)) != nil {
 			return n, w.st.Context().Err()
 		}
 	}
 	return n, nil
-}
-
-// pause waits, and reports false if the context ends meanwhile.
-func pause(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // greeting returns the metadata with which every stream to the node begins.

@@ -74,7 +74,7 @@ func (r *remote) watchPath() {
 	paths := map[schema.NodeID]*path{0: r.path.Load()}
 	for {
 		waited, answers := r.waiting.Load(), r.answers.Load()
-		if !pause(r.p.ctx, tick.Until(watchEvery)) {
+		if tick.Sleep(r.p.ctx, tick.Until(watchEvery)) != nil {
 			return
 		}
 		current := r.path.Load()
@@ -116,7 +116,9 @@ func (r *remote) choosePath(current schema.NodeID) (best schema.NodeID, silent b
 	for _, via := range append(r.someRelays(), 0, current) {
 		if !pending[via] {
 			pending[via] = true
-			probes.Go(func() { results <- result{via, (via == 0 || pause(ctx, directHeadStart)) && r.probe(ctx, via)} })
+			probes.Go(func() {
+				results <- result{via, (via == 0 || tick.Sleep(ctx, directHeadStart) == nil) && r.probe(ctx, via)}
+			})
 		}
 	}
 	end := time.NewTimer(probeTimeout)

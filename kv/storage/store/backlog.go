@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/base/background"
 )
 
 // This file makes compactions take turns with the other long work of the node.
@@ -79,7 +80,7 @@ func (c *compactionScheduler) grant() {
 				c.running.Add(-1)
 			}
 		}
-		wake(c.job.progress)
+		background.Signal(c.job.progress)
 	}
 }
 
@@ -103,7 +104,7 @@ func (c *compactionScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle)
 }
 
 // UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler.
-func (c *compactionScheduler) UpdateGetAllowedWithoutPermission() { wake(c.changed) }
+func (c *compactionScheduler) UpdateGetAllowedWithoutPermission() { background.Signal(c.changed) }
 
 // Started implements pebble.CompactionGrantHandle.
 func (c *compactionScheduler) Started() { c.task.SetWorkers(int(c.running.Load())) }
@@ -117,7 +118,7 @@ func (c *compactionScheduler) CumulativeStats(pebble.CompactionGrantHandleStats)
 // Done implements pebble.CompactionGrantHandle.
 func (c *compactionScheduler) Done() {
 	c.task.SetWorkers(int(c.running.Add(-1)))
-	wake(c.changed)
+	background.Signal(c.changed)
 }
 
 func (c *compactionScheduler) pace() {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dejaq/fasti/kv/base/background"
 )
 
 // logger passes Pebble's words on.
@@ -71,7 +73,7 @@ func (s *Store) listener() *pebble.EventListener {
 		if d := Damage(i.Err); d != nil && !s.closed.Load() {
 			s.failInBackground(fmt.Errorf("flush: %w", d))
 		}
-		wake(s.flushed)
+		background.Signal(s.flushed)
 		if i.Err == nil && s.opts.OnFlush != nil {
 			s.opts.OnFlush()
 		}

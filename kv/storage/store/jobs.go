@@ -13,7 +13,7 @@ import (
 
 // startJobs registers the store's background work.
 func (s *Store) startJobs(p *pebble.Options) (stop func()) {
-	wake(s.scheduler.job.wanted) // the last process may have left work
+	background.Signal(s.scheduler.job.wanted) // the last process may have left work
 	jobs := []background.Job{
 		{
 			Name: "compactions", Class: admission.Owed, Wake: s.scheduler.job.wanted,
@@ -53,7 +53,7 @@ type compactionJob struct {
 
 // allowsStart reports whether a compaction may start now. Otherwise the job's next run starts it.
 func (j *compactionJob) allowsStart() bool {
-	wake(j.wanted)
+	background.Signal(j.wanted)
 	run := j.run.Load()
 	return run != nil && !background.IsHeld(*run) || j.manual.Load() > 0
 }
@@ -69,7 +69,7 @@ func (c *compactionScheduler) runJob(ctx context.Context) error {
 	}
 	c.job.run.Store(&ctx)
 	defer c.job.run.Store(nil)
-	for wake(c.changed); ; {
+	for background.Signal(c.changed); ; {
 		select {
 		case <-c.job.progress:
 		case <-ctx.Done():
@@ -81,7 +81,7 @@ func (c *compactionScheduler) runJob(ctx context.Context) error {
 		if isWaiting, _ := c.db.GetWaitingCompaction(); (!isWaiting || background.ShouldStop(ctx)) && c.running.Load() == 0 {
 			return nil
 		}
-		wake(c.changed)
+		background.Signal(c.changed)
 	}
 }
 
@@ -90,6 +90,6 @@ func (c *compactionScheduler) runJob(ctx context.Context) error {
 func (s *Store) compactDespiteHold(ctx context.Context, from, to []byte) error {
 	s.scheduler.job.manual.Add(1)
 	defer s.scheduler.job.manual.Add(-1)
-	wake(s.scheduler.changed)
+	background.Signal(s.scheduler.changed)
 	return s.db.Compact(ctx, from, to, false)
 }

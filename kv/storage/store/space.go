@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/base/background"
 )
 
 const (
@@ -58,7 +59,7 @@ func (g *compactionGuard) abandon(err error) {
 	for _, cancel := range g.manual {
 		cancel(err)
 	}
-	wake(g.stuck)
+	background.Signal(g.stuck)
 }
 
 func (g *compactionGuard) remainingPause() time.Duration {

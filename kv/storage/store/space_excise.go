@@ -11,6 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/cockroachkvs"
 	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/dejaq/fasti/kv/base/background"
 )
 
 // A range deletion frees its space only in a compaction, which may not be due or may not fit on a
@@ -22,14 +24,7 @@ const minExciseBytes = 128 << 10
 
 // Reclaim starts to give back the space of deleted data, and does not wait. The caller repeats it every
 // few seconds while the disk is nearly full. It needs Options.CheckCompactionSpace.
-func (s *Store) Reclaim() { wake(s.compactions.reclaim) }
-
-func wake(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+func (s *Store) Reclaim() { background.Signal(s.compactions.reclaim) }
 
 // reclaim does the work of Reclaim.
 func (s *Store) reclaim(ctx context.Context) error {
@@ -50,7 +45,7 @@ func (s *Store) exciseDeletedRanges(ctx context.Context) error {
 		if err == nil && size >= minExciseBytes {
 			err = s.exciseIfEmpty(ctx, r)
 			// Files that also hold other data stay on the disk until that data has been compacted.
-			wake(s.compactions.stuck)
+			background.Signal(s.compactions.stuck)
 		}
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return err

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/dejaq/fasti/kv/base/background"
 )
 
 const (
@@ -142,10 +144,7 @@ func (l *limiter) track(conn net.Conn, state http.ConnState) {
 		c.moveTo(nil)
 		delete(l.conns, conn)
 	}
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
+	background.Signal(l.changed)
 }
 
 // protect keeps the reserve free.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -165,10 +166,7 @@ func (l *login) takeTurn(ctx context.Context, open func() error) error {
 // noteReturned counts the end of a borrowed connection, and wakes takeTurn.
 func (l *login) noteReturned() {
 	l.borrowed.Add(-1)
-	select {
-	case l.returned <- struct{}{}:
-	default: // a signal is pending
-	}
+	background.Signal(l.returned)
 }
 
 func (h *Handler) runInSession(ctx context.Context, c *call, db Database, l *login, request *queryRequest) (*queryResponse, error) {

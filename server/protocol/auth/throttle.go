@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -146,8 +148,5 @@ func (t *Throttle) Wait(ctx context.Context, delay time.Duration) {
 	default:
 		return
 	}
-	select {
-	case <-time.After(delay):
-	case <-ctx.Done():
-	}
+	_ = tick.Sleep(ctx, delay)
 }

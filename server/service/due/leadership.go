@@ -5,10 +5,10 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // maxTurns bounds the timers of a group that start or catch up at once. After an election, thousands do.
@@ -181,10 +181,8 @@ func (l *leadership) replace(t *timer, failure error) {
 		t.opts.Logger.Warn("failed to announce due rows; trying again", slog.String("channel", t.index.channel),
 			slog.Uint64("group", uint64(l.group.ID())), slog.Any("error", failure))
 	}
-	select {
-	case <-l.ctx.Done():
+	if tick.Sleep(l.ctx, pause) != nil {
 		return
-	case <-time.After(pause):
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

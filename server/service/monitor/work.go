@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // This file shows and controls the background jobs of all nodes.
@@ -143,9 +144,7 @@ func (m *Monitor) awaitIdleHere(ctx context.Context, request workRequest) error 
 	defer cancel()
 	for id, index := range request.Committed {
 		for g := m.opts.Host.Group(id); g != nil && g.Applied() < index; g = m.opts.Host.Group(id) {
-			select {
-			case <-time.After(appliedPoll):
-			case <-ctx.Done():
+			if tick.Sleep(ctx, appliedPoll) != nil {
 				return fmt.Errorf("applying the log of group %d", id)
 			}
 		}

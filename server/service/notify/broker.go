@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/tick"
@@ -63,7 +64,7 @@ func (h *Hub) Manage(term uint64) (stop func()) {
 	removeAttach := h.opts.Mux.HandleStream(methodAttach, b.serveLink)
 	removeCall := h.opts.Mux.Handle(methodCall, b.serveCall)
 	h.broker.Store(b)
-	signal(h.work)
+	background.Signal(h.work)
 
 	managing, end := context.WithCancel(h.ctx)
 	var watcher sync.WaitGroup
@@ -195,7 +196,7 @@ func (b *broker) execute(ctx context.Context, q request) (position uint64, err e
 			return 0, errDetached
 		}
 		if isDeferred {
-			signal(b.unconfirmed)
+			background.Signal(b.unconfirmed)
 		}
 	case kindListen:
 		b.listen(l, q.channels)
@@ -318,7 +319,7 @@ func (b *broker) send(l *link, m message) {
 	default:
 		l.queue = append(l.queue, m)
 		l.queuedBytes += m.size()
-		signal(l.queued)
+		background.Signal(l.queued)
 	}
 }
 
@@ -362,12 +363,4 @@ func (b *broker) serveCall(ctx context.Context, encoded []byte) ([]byte, error) 
 	var w wire.Writer
 	w.Uint(position)
 	return w.B, err
-}
-
-// signal wakes the goroutine that receives from c, whose capacity is 1, without blocking.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -135,7 +136,7 @@ func (h *Hub) reportLoss() {
 	h.mu.Lock()
 	h.lost = true
 	h.mu.Unlock()
-	signal(h.work)
+	background.Signal(h.work)
 }
 
 // declare tells the broker, once for each link, that a coordinator sends notifications. Unless turn is 0,

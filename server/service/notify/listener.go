@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -169,7 +170,7 @@ func (l *listener) remove(channel string) {
 	if len(h.listeners[channel]) == 0 {
 		delete(h.listeners, channel)
 		h.abandoned[channel] = struct{}{}
-		signal(h.work)
+		background.Signal(h.work)
 	}
 }
 
@@ -215,7 +216,7 @@ func (h *Hub) interrupt(reason string) {
 		}
 	}
 	if h.resubscribe = len(h.listeners) > 0; h.resubscribe {
-		signal(h.work)
+		background.Signal(h.work)
 	}
 }
 

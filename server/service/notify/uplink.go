@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/tick"
@@ -95,7 +96,7 @@ func (h *Hub) runUplink() {
 			}
 		}
 		if u.local != h.broker.Load() {
-			signal(h.work) // this node has become the manager, so the next link can open at once
+			background.Signal(h.work) // this node has become the manager, so the next link can open at once
 			return
 		}
 		h.sendPending(u)

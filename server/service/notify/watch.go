@@ -3,6 +3,8 @@ package notify
 import (
 	"maps"
 	"sync"
+
+	"github.com/dejaq/fasti/kv/base/background"
 )
 
 // watcher is the state of one call of Watch. The hub's lock guards changed.
@@ -67,6 +69,6 @@ func (h *Hub) Watch(f func(channel string, listened bool)) (stop func()) {
 func (h *Hub) tellWatchers(channel string) {
 	for w := range h.watchers {
 		w.changed[channel] = struct{}{}
-		signal(w.wake)
+		background.Signal(w.wake)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/service/monitor"
 	"github.com/dejaq/fasti/server/session/statement"
@@ -50,10 +51,8 @@ func VacateDatabase(ctx context.Context, r Session, stmt ast.Stmt) error {
 			}
 			terminate(ctx, r, sessions)
 		}
-		select {
-		case <-time.After(vacateInterval):
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := tick.Sleep(ctx, vacateInterval); err != nil {
+			return err
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/operator/trigger"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/service/rollup"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -242,12 +243,7 @@ func (r *Runner) replaceTransaction(ctx context.Context, point restartPoint, ear
 	if earlier == 0 {
 		return nil
 	}
-	select { // a random pause below 2 ms, 4 ms and so on up to 64 ms
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(rand.N(time.Millisecond << min(earlier, 6))):
-		return nil
-	}
+	return tick.Sleep(ctx, rand.N(time.Millisecond<<min(earlier, 6))) // a random pause below 2 ms, 4 ms and so on up to 64 ms
 }
 
 // MustRestart reports whether the current statement met a concurrent write and has to restart.

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/service/expiry"
@@ -244,10 +245,8 @@ func (tx *Transaction) removeSlices(ctx context.Context, x *txn.Txn, d pendingDr
 		if err := x.ReleaseTables(); err != nil { // whoever is in the way may be waiting for them
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if tick.Sleep(ctx, dropRetryPause) != nil {
 			return err
-		case <-time.After(dropRetryPause):
 		}
 	}
 }

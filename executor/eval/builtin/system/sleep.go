@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor/eval/kernel"
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // sleep is pg_sleep of seconds.
@@ -71,12 +72,8 @@ func wait(e *kernel.Env, seconds float64) error {
 		d = time.Duration(math.Ceil(seconds * float64(time.Second)))
 	}
 	admission.StepAside(e.Q.Go)
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-e.Q.Go.Done():
+	if tick.Sleep(e.Q.Go, d) != nil {
 		return e.Q.Cause()
 	}
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/cluster/feed"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/protocol/pgoutput"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -63,7 +64,7 @@ func (s *Session) withSlot(ctx context.Context, c *Command, anywhere bool, f fun
 	}
 	h, err := s.engine.Feeds.Acquire(ctx, c.slot, s.holder())
 	for began := time.Now(); errors.As(err, new(*feed.ActiveError)) && (c.waits || time.Since(began) < releaseGrace); {
-		if err = sleep(ctx, acquireEvery); err == nil {
+		if err = tick.Sleep(ctx, acquireEvery); err == nil {
 			h, err = s.engine.Feeds.Acquire(ctx, c.slot, s.holder())
 		}
 	}
@@ -79,14 +80,6 @@ func (s *Session) withSlot(ctx context.Context, c *Command, anywhere bool, f fun
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "replication slot \"%s\" was not created in this database", c.slot)
 	}
 	return f(h)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return context.Cause(ctx)
 }
 
 func (s *Session) drop(ctx context.Context, c *Command, role *schema.Object) error {

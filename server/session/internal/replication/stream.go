@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/cluster/feed"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/protocol/pgoutput"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -179,7 +180,7 @@ func (st *stream) confirm(ctx context.Context) error {
 // supervise returns the reason for ending the stream.
 func (st *stream) supervise(ctx context.Context) error {
 	for s := st.session; ; {
-		if err := sleep(ctx, checkEvery); err != nil {
+		if err := tick.Sleep(ctx, checkEvery); err != nil {
 			return err
 		}
 		_, err := s.publications(st.publications)
