@@ -5,7 +5,6 @@ import (
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/operator/agg"
-	"github.com/dejaq/fasti/executor/operator/values"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -48,7 +47,7 @@ func (a *attempt) try() (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := a.q.Spool.File(values.Kinds(typesOf(a.node.Fields()))...)
+	file := a.q.Spool.File(vector.KindsOf(physical.Types(a.node.Fields()))...)
 	for err = in.Open(a.q); err == nil; {
 		var b *vector.Batch
 		if b, err = in.Next(); b == nil {

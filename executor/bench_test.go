@@ -65,7 +65,7 @@ func BenchmarkText(b *testing.B) {
 					rows[i] = append(rows[i], vector.StringDatum(t.text()))
 				}
 			}
-			store.Tables[table.ID] = append(store.Tables[table.ID], vectortest.Batch(optest.Kinds(ts), rows))
+			store.Tables[table.ID] = append(store.Tables[table.ID], vectortest.Batch(vector.KindsOf(ts), rows))
 		}
 	}
 	for _, c := range []struct{ name, sql string }{

@@ -198,14 +198,14 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 	case *physical.ArchiveScan:
 		return b.env.Archives(n), nil
 	case *physical.VirtualScan:
-		return values.NewVirtual(b.env.Virtual, n.Namespace, n.Name, n.Columns, typesOf(n.Out)), nil
+		return values.NewVirtual(b.env.Virtual, n.Namespace, n.Name, n.Columns, physical.Types(n.Out)), nil
 	case *physical.Input:
 		if o := b.inputs[n]; o != nil {
 			return o, nil
 		}
 		return b.env.Input, nil
 	case *physical.Values:
-		v := values.New(n.Rows, typesOf(n.Out))
+		v := values.New(n.Rows, physical.Types(n.Out))
 		v.Follow(b.demandOn(n))
 		return v, nil
 	case *physical.Append:
@@ -231,7 +231,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		return limit.NewSingle(in, values.Kinds(inputTypes(n))), nil
+		return limit.NewSingle(in, vector.KindsOf(inputTypes(n))), nil
 	case *physical.Filter:
 		return b.filter(n)
 	case *physical.Project:
@@ -591,7 +591,7 @@ func concatenate(inputs []op.Operator, n *physical.Append) (op.Operator, error) 
 	for i := range inputs {
 		inputs[i] = sort.Flat(inputs[i])
 	}
-	return made(sort.NewMerger(inputs, typesOf(n.Out), n.Order))
+	return made(sort.NewMerger(inputs, physical.Types(n.Out), n.Order))
 }
 
 func (b *builder) with(n *physical.With) (op.Operator, error) {
@@ -603,7 +603,7 @@ func (b *builder) with(n *physical.With) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := values.NewCTE(b.openedLate(query), values.Kinds(typesOf(n.Query.Fields())))
+	c := values.NewCTE(b.openedLate(query), vector.KindsOf(physical.Types(n.Query.Fields())))
 	b.ctes[n.ID] = c
 	input, err := b.build(n.Input)
 	if err != nil {
@@ -617,7 +617,7 @@ func (b *builder) recursive(n *physical.Recursive) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	ts, w := typesOf(n.Out), &values.Work{}
+	ts, w := physical.Types(n.Out), &values.Work{}
 	below := &builder{env: b.env, serial: true, work: map[int]*values.Work{n.ID: w}, ctes: b.ctes}
 	for id, outer := range b.work {
 		below.work[id] = outer
@@ -734,19 +734,11 @@ func (b *builder) types(n physical.Node) []types.Type {
 			return agg.PartialTypes(n)
 		}
 	}
-	return typesOf(n.Fields())
+	return physical.Types(n.Fields())
 }
 
 // inputTypes returns the column types of the only input of n.
-func inputTypes(n physical.Node) []types.Type { return typesOf(n.Inputs()[0].Fields()) }
-
-func typesOf(fields []physical.Field) []types.Type {
-	ts := make([]types.Type, len(fields))
-	for i, f := range fields {
-		ts[i] = f.Type
-	}
-	return ts
-}
+func inputTypes(n physical.Node) []types.Type { return physical.Types(n.Inputs()[0].Fields()) }
 
 // ties makes the Limit of WITH TIES over columns of these types. A key that is no
 // column is the same in all rows.
@@ -758,7 +750,7 @@ func ties(in op.Operator, ts []types.Type, n *physical.Limit) op.Operator {
 			keys, keyTypes = append(keys, c.Index), append(keyTypes, ts[c.Index])
 		}
 	}
-	return limit.NewTies(in, n.Count, n.Offset, keys, keyTypes, values.Kinds(keyTypes))
+	return limit.NewTies(in, n.Count, n.Offset, keys, keyTypes, vector.KindsOf(keyTypes))
 }
 
 // fetchOf returns the Fetch whose rows n, which has just been built, passes on one batch at a time, or nil.

@@ -103,7 +103,7 @@ func (c *choice) nextEarly() (_ *vector.Batch, err error) {
 	e := &c.early
 	if e.last != nil && c.taken == nil {
 		if e.returned == nil {
-			if e.returned, err = sort.NewBookmark(typesOf(c.node.Fields()), c.node.Order); err != nil {
+			if e.returned, err = sort.NewBookmark(physical.Types(c.node.Fields()), c.node.Order); err != nil {
 				return nil, err
 			}
 		}

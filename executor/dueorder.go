@@ -39,7 +39,7 @@ func (d *dueOrder) Open(q *op.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.sorted, err = made(sort.New(rows, typesOf(n.Out), order)); err != nil {
+	if d.sorted, err = made(sort.New(rows, physical.Types(n.Out), order)); err != nil {
 		return err
 	}
 	return d.sorted.Open(q)

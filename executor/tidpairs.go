@@ -19,7 +19,7 @@ func refuseTidPairs(rows op.Operator, side physical.Node, keys []expr.Expr, othe
 	if i < 0 || readsLocators(side) || !readsLocators(other) || expr.EffectOf(keys[i]) >= expr.Raises {
 		return rows
 	}
-	return &tidCheck{Operator: rows, key: keys[i], columns: typesOf(side.Fields())}
+	return &tidCheck{Operator: rows, key: keys[i], columns: physical.Types(side.Fields())}
 }
 
 func readsLocators(n physical.Node) bool {

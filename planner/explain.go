@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -562,20 +561,12 @@ func (x *explainer) sort(n *physical.Sort) *block {
 	case n.Slices:
 		b.add("Presorted Key", "slices of %s", x.d.text(n.Keys[0].Expr, n.Input))
 	case n.Presorted > 0:
-		b.add("Presorted Key", "%s", x.d.list(exprsOf(n.Keys[:n.Presorted]), n.Input))
+		b.add("Presorted Key", "%s", x.d.list(physical.KeyExprs(n.Keys[:n.Presorted]), n.Input))
 	}
 	if n.Limit >= 0 {
 		b.add("Rows Kept", "%d", n.Limit)
 	}
 	return b
-}
-
-func exprsOf(keys []physical.SortKey) []expr.Expr {
-	out := make([]expr.Expr, len(keys))
-	for i, k := range keys {
-		out[i] = k.Expr
-	}
-	return out
 }
 
 // conflict prints what PostgreSQL prints below Insert.

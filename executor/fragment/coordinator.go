@@ -65,7 +65,7 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []
 	for _, side := range sides {
 		m.chunks = append(m.chunks, len(side.chunks))
 	}
-	common, kinds := m.encode(c.Version), values.Kinds(resultTypes(f.plan))
+	common, kinds := m.encode(c.Version), vector.KindsOf(resultTypes(f.plan))
 	ctx, cancel := context.WithCancel(q.Go)
 	r := &Running{fragment: f, cancel: cancel, counts: q.Rows, profiled: profiled, brief: m.brief}
 	var mu sync.Mutex

@@ -166,7 +166,7 @@ func (f *Fragment) finish(rows op.Operator) (op.Operator, error) {
 	for i, at := range s.local {
 		conds[i] = s.Scan.Filter[at]
 	}
-	return filter.New(rows, typesOf(s.Scan.Out), conds)
+	return filter.New(rows, physical.Types(s.Scan.Out), conds)
 }
 
 // partialOf returns the aggregate whose states a fragment returns, or nil if it returns rows.
@@ -181,18 +181,10 @@ func partialOf(plan physical.Node) *physical.Aggregate {
 // resultTypes returns the types of the columns that a site sends.
 func resultTypes(plan physical.Node) []types.Type {
 	if p := physical.PiecesOf(plan); p != nil {
-		return append(typesOf(p.Fields()), types.Of(types.Bytea))
+		return append(physical.Types(p.Fields()), types.Of(types.Bytea))
 	}
 	if a := partialOf(plan); a != nil {
 		return agg.PartialTypes(a)
 	}
-	return typesOf(plan.Fields())
-}
-
-func typesOf(fields []physical.Field) []types.Type {
-	ts := make([]types.Type, len(fields))
-	for i, f := range fields {
-		ts[i] = f.Type
-	}
-	return ts
+	return physical.Types(plan.Fields())
 }

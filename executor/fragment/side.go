@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/dejaq/fasti/executor/base/op"
-	"github.com/dejaq/fasti/executor/operator/values"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/planner/physical"
@@ -27,7 +26,7 @@ type Side struct {
 }
 
 func newSide(q *op.Context, columns []physical.Field) *Side {
-	return &Side{kinds: values.Kinds(typesOf(columns)), account: q.Memory.Child("join side")}
+	return &Side{kinds: vector.KindsOf(physical.Types(columns)), account: q.Memory.Child("join side")}
 }
 
 // ReadSide opens input, which it owns from then on, and reads it until its end or until the rows

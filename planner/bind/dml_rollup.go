@@ -42,10 +42,7 @@ func (b *Binder) readRollupRows(c *changed) error {
 	if err != nil {
 		return err
 	}
-	p := &logical.Project{Input: r.node, Out: append(slices.Clone(c.scan.Out[1:len(columns)]), c.locator)}
-	for _, col := range r.cols {
-		p.Exprs = append(p.Exprs, col.Ref())
-	}
+	p := &logical.Project{Input: r.node, Out: append(slices.Clone(c.scan.Out[1:len(columns)]), c.locator), Exprs: logical.Refs(r.cols)}
 	c.node, c.bucket = p, make([]int, len(t.Columns))
 	c.bucket[t.Time] = p.Out[t.Time].ID
 	return nil

@@ -209,7 +209,7 @@ func (b *Binder) constant(e *ast.Const) (expr.Expr, error) {
 
 // call resolves a function or operator over bound arguments and casts them.
 func (b *Binder) call(name string, args []expr.Expr, pos int) (expr.Expr, error) {
-	in := typesOf(args)
+	in := expr.Types(args)
 	operator := citextOperator(name, in)
 	sig, err := function.Resolve(operator, in)
 	if err == nil && operator != name && in[0].ID == types.Unknown {
@@ -259,7 +259,7 @@ func (b *Binder) apply(sig *function.Signature, args []expr.Expr, pos int) (expr
 // arguments casts the arguments of a call to what the signature takes, and
 // returns the type of the result.
 func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) ([]expr.Expr, types.Type, error) {
-	want, result, err := sig.Instantiate(typesOf(args))
+	want, result, err := sig.Instantiate(expr.Types(args))
 	if err != nil {
 		return nil, result, resolve.WithPosition(err, pos)
 	}
@@ -291,14 +291,6 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 		out[i] = r
 	}
 	return out, result, nil
-}
-
-func typesOf(args []expr.Expr) []types.Type {
-	ts := make([]types.Type, len(args))
-	for i, a := range args {
-		ts[i] = a.Type()
-	}
-	return ts
 }
 
 // comparisons are the operators that row values and IN know.
@@ -467,7 +459,7 @@ func (b *Binder) isNormalized(e *ast.IsTest, form string, sc *scope) (expr.Expr,
 	name := ast.Name{Parts: []string{"pg_catalog", "is_normalized"}}
 	args := []expr.Expr{x}
 	if form == "" {
-		if _, err := function.Resolve("is_normalized", typesOf(args)); err != nil {
+		if _, err := function.Resolve("is_normalized", expr.Types(args)); err != nil {
 			return nil, qualifiedName(resolve.WithPosition(err, e.Pos), name)
 		}
 		form = "NFC"
@@ -700,7 +692,7 @@ func (b *Binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 		}
 		return e.Pos
 	}
-	ts := typesOf(branches)
+	ts := expr.Types(branches)
 	t, err := common(ts, "CASE", pos)
 	if err != nil {
 		return nil, err

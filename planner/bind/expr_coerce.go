@@ -192,11 +192,11 @@ func (b *Binder) showCasts(op string, args []expr.Expr, operands ...*ast.Expr) {
 	if b.literals == nil {
 		return
 	}
-	sig, err := function.Resolve(op, typesOf(args))
+	sig, err := function.Resolve(op, expr.Types(args))
 	if err != nil {
 		return // the caller finds it too
 	}
-	if want, _, err := sig.Instantiate(typesOf(args)); err == nil {
+	if want, _, err := sig.Instantiate(expr.Types(args)); err == nil {
 		for i, e := range operands {
 			b.showCast(e, args[i].Type(), want[i])
 		}
@@ -368,10 +368,7 @@ func commonMod(t types.Type, list []types.Type) types.Type {
 
 // unify coerces a list to its common type.
 func (b *Binder) unify(list []expr.Expr, what string, pos func(i int) int) ([]expr.Expr, types.Type, error) {
-	ts := make([]types.Type, len(list))
-	for i, e := range list {
-		ts[i] = e.Type()
-	}
+	ts := expr.Types(list)
 	t, err := common(ts, what, pos)
 	if err != nil {
 		return nil, t, err

@@ -40,7 +40,7 @@ func (b *Binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
 	if err = cmp.Or(err, resolve.WithPosition(b.CheckSchemaUsage(n), n.Pos)); err != nil {
 		return "", err
 	}
-	return "", function.NotFound(resolve.JoinName(n.Parts), typesOf(args)).
+	return "", function.NotFound(resolve.JoinName(n.Parts), expr.Types(args)).
 		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.").At(n.Pos)
 }
 
@@ -162,7 +162,7 @@ func (b *Binder) fieldCall(name string, e *ast.FuncCall, args []expr.Expr) (x ex
 		return nil, false
 	}
 	i := b.fieldIndex(args[0].Type().Def, name)
-	if sig, err := function.Resolve(name, typesOf(args)); i < 0 || err == nil && sig.Kind != function.Cast {
+	if sig, err := function.Resolve(name, expr.Types(args)); i < 0 || err == nil && sig.Kind != function.Cast {
 		return nil, false
 	}
 	b.naming.noteField(&e.Name.Parts[0], args[0].Type().Def, i)
@@ -181,7 +181,7 @@ func (b *Binder) showArguments(sig *function.Signature, args []expr.Expr, e *ast
 	if slices.ContainsFunc(e.Args, func(a ast.Arg) bool { return a.Name != "" }) { // args may be in another order
 		return
 	}
-	want, _, err := sig.Instantiate(typesOf(args))
+	want, _, err := sig.Instantiate(expr.Types(args))
 	if err != nil {
 		return // the caller finds it too
 	}
@@ -252,10 +252,10 @@ func refuseAggregateSyntax(name string, e *ast.FuncCall) error {
 func signature(name string, e *ast.FuncCall, args []expr.Expr, names []string) (sig *function.Signature, order []int, err error) {
 	pos := e.Pos
 	if e.Variadic {
-		if sig, order, err = function.ResolveVariadic(name, typesOf(args), names); sig != nil {
+		if sig, order, err = function.ResolveVariadic(name, expr.Types(args), names); sig != nil {
 			pos = loc(e.Args[len(e.Args)-1].Expr)
 		}
-	} else if sig, order, err = function.ResolveNamed(name, typesOf(args), names); sig != nil && sig.Kind == function.Cast {
+	} else if sig, order, err = function.ResolveNamed(name, expr.Types(args), names); sig != nil && sig.Kind == function.Cast {
 		if p, ok := args[0].(expr.Param); ok && p.T.ID == types.Unknown {
 			sig, err = function.ResolveParam(name)
 		}

@@ -168,7 +168,7 @@ func (b *Binder) inParts(x expr.Expr, list []expr.Expr, sc *scope, not bool, pos
 
 // listType returns the type to which all values of an IN list can be cast implicitly, if there is one.
 func listType(list []expr.Expr) (_ types.Type, ok bool) {
-	all := typesOf(list)
+	all := expr.Types(list)
 	t, err := common(all, "IN", func(int) int { return -1 })
 	return t.Plain(), err == nil && !slices.ContainsFunc(all, func(from types.Type) bool {
 		return from.ID != types.Unknown && from.ID != t.ID && !function.CanCast(from.ID, t.ID, function.Implicit)

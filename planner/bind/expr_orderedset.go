@@ -37,7 +37,7 @@ func (b *Binder) orderedSet(name string, e *ast.FuncCall, sc *scope) (expr.Expr,
 		keys = append(keys, physical.SortKey{Desc: o.Desc != (o.Using == ">"), NullsFirst: o.NullsFirst})
 		all = append(all, x)
 	}
-	sig, err := b.orderedSignature(name, typesOf(all), len(direct), len(keys), e.Pos)
+	sig, err := b.orderedSignature(name, expr.Types(all), len(direct), len(keys), e.Pos)
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func (b *Binder) inputIsValid(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 		return nil, err
 	}
 	if !ok || !args[1].Type().IsString() {
-		return nil, function.NotFound("pg_input_is_valid", typesOf(args)).At(e.Pos)
+		return nil, function.NotFound("pg_input_is_valid", expr.Types(args)).At(e.Pos)
 	}
 	name, isConstant := args[1].(expr.Const)
 	switch {
@@ -127,7 +127,7 @@ func (b *Binder) extensionOperator(e *ast.Binary, sc *scope) (expr.Expr, error) 
 	if err != nil {
 		return nil, err
 	}
-	if sig, _ := function.Resolve(e.Op, typesOf(args)); !isOfType(args, types.Citext) && (sig == nil || !sig.Recent || sig.Args[0] != types.Text || e.Op == "@@") {
+	if sig, _ := function.Resolve(e.Op, expr.Types(args)); !isOfType(args, types.Citext) && (sig == nil || !sig.Recent || sig.Args[0] != types.Text || e.Op == "@@") {
 		return nil, nil
 	}
 	return b.call(e.Op, args, e.Pos)

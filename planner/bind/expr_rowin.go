@@ -72,10 +72,7 @@ func (b *Binder) hasNullRows(q ast.Query, sc *scope, pos int) (expr.Expr, error)
 	if err != nil {
 		return nil, err
 	}
-	columns := make([]expr.Expr, len(r.cols))
-	for i, c := range r.cols {
-		columns[i] = c.Ref()
-	}
+	columns := logical.Refs(r.cols)
 	bigint := types.Of(types.Int8)
 	rows := b.col("count", bigint)
 	counted := *sc

@@ -522,7 +522,7 @@ func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 	rows, notNull := b.col("count", int8), b.col("count", int8)
 	count := &logical.Aggregate{Input: r[1].node, AggCols: []logical.Col{rows, notNull}}
 	for _, args := range [][]expr.Expr{nil, {r[1].cols[0].Ref()}} {
-		sig, err := function.Resolve("count", typesOf(args))
+		sig, err := function.Resolve("count", expr.Types(args))
 		if err != nil {
 			return nil, err
 		}
@@ -630,7 +630,7 @@ func (b *Binder) anyOf(xs []expr.Expr, op string, all, not bool, r result, sc *s
 	holds, rows, known := b.col(name, expr.Bool), b.col("count", int8), b.col("count", int8)
 	agg := &logical.Aggregate{Input: r.node, AggCols: []logical.Col{holds, rows, known}}
 	for i, args := range [][]expr.Expr{{test}, nil, {test}} {
-		sig, err := function.Resolve([]string{name, "count", "count"}[i], typesOf(args))
+		sig, err := function.Resolve([]string{name, "count", "count"}[i], expr.Types(args))
 		if err != nil {
 			return nil, err
 		}

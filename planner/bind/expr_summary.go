@@ -60,7 +60,7 @@ func (b *Binder) accessor(name string, e *ast.FuncCall, args []expr.Expr, names 
 		return nil, err
 	}
 	if sig.Kind != function.Scalar {
-		return nil, function.NotFound(name, typesOf(args)).At(e.Pos)
+		return nil, function.NotFound(name, expr.Types(args)).At(e.Pos)
 	}
 	return b.apply(sig, args, e.Pos)
 }

@@ -28,7 +28,7 @@ func (b *Binder) trueType(e *ast.FuncCall, attributeField, domainField string, s
 	}
 	own, inherited, base := field(0, attributeField), field(1, domainField), field(1, "typbasetype")
 	if own == nil || inherited == nil || base == nil || own.Type() != inherited.Type() || base.Type().ID != types.OID {
-		return nil, function.NotFound(resolve.JoinName(e.Name.Parts), typesOf(args)).At(e.Pos)
+		return nil, function.NotFound(resolve.JoinName(e.Name.Parts), expr.Types(args)).At(e.Pos)
 	}
 	isDomain, err := b.call("<>", []expr.Expr{base, expr.Const{Value: vector.IntDatum(0), T: base.Type()}}, e.Pos)
 	return expr.Case{Whens: []expr.When{{Cond: isDomain, Then: inherited}}, Else: own, T: own.Type()}, err

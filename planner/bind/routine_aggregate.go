@@ -145,7 +145,7 @@ func (b *Binder) callSupport(o *schema.Object, f schema.SupportFunction, args []
 		if x, isStrict, err := b.inlineSupport(f.Builtin, args); x != nil || err != nil {
 			return x, isStrict, err
 		}
-		sig, err := function.Resolve(f.Builtin, typesOf(args))
+		sig, err := function.Resolve(f.Builtin, expr.Types(args))
 		if err != nil {
 			return nil, false, err
 		}

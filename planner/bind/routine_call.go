@@ -148,7 +148,7 @@ func (b *Binder) resolveRoutine(e *ast.FuncCall, sc *scope, inCall bool) (*routi
 		overloads[i].Rank = 2*slices.Index(spaces, o.Namespace) + 1 // odd, so that 0 precedes all
 	}
 	name := e.Name.Parts[len(e.Name.Parts)-1]
-	call := function.Call{Name: name, Args: typesOf(args), Names: names, Variadic: e.Variadic, BuiltinRank: b.builtinRank(e, spaces)}
+	call := function.Call{Name: name, Args: expr.Types(args), Names: names, Variadic: e.Variadic, BuiltinRank: b.builtinRank(e, spaces)}
 	m, err := function.ChooseOverload(call, overloads)
 	if sc.clause.isStored() && len(e.Name.Parts) == 1 {
 		// The quoted body of a function in an index must keep calling built-in functions, whatever
@@ -244,7 +244,7 @@ func (b *Binder) bindRoutineArgs(c *routineCall, params []schema.Param, m *funct
 		}
 		args, places, declared = append(args, x), append(places, i), append(declared, p.Type)
 	}
-	sig, given := &function.Signature{}, typesOf(args)
+	sig, given := &function.Signature{}, expr.Types(args)
 	for _, t := range declared {
 		sig.Args = append(sig.Args, t.ID)
 	}

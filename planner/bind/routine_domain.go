@@ -118,10 +118,7 @@ func (b *Binder) checkResultRows(c *routineCall, cols []logical.Col) ([]expr.Exp
 	if !c.hasDomains() {
 		return nil, nil
 	}
-	values := make([]expr.Expr, len(cols))
-	for i, col := range cols {
-		values[i] = col.Ref()
-	}
+	values := logical.Refs(cols)
 	if !c.domainsOfFields && c.result.ID == types.Record { // a domain over a row type
 		values = []expr.Expr{expr.Call{Func: rowConstructor, Args: values, T: c.result}}
 	}

@@ -51,7 +51,7 @@ func (b *Binder) foldBody(sc *scope, result types.Type) expr.Expr {
 		return nil
 	}
 	f := &bodyFolder{b: b, sc: sc, result: result, declared: make([]types.Type, len(program.Vars)), values: make([]expr.Expr, len(program.Vars))}
-	copy(f.declared, typesOf(b.body.args))
+	copy(f.declared, expr.Types(b.body.args))
 	copy(f.values, b.body.args)
 	b.body.folder = f
 	return f.fold([]plsyntax.Stmt{program.Body})

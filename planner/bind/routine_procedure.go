@@ -15,7 +15,7 @@ func (b *Binder) CallStatement(s *ast.Call) (*bound.Statement, error) {
 	if o == nil {
 		return nil, err
 	}
-	p := &bound.Procedure{ID: o.ID, Args: typesOf(inputs)}
+	p := &bound.Procedure{ID: o.ID, Args: expr.Types(inputs)}
 	for i, param := range o.Function.Params {
 		if !param.Mode.IsOutput() {
 			continue

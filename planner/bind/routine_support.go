@@ -72,7 +72,7 @@ func supportExpression(name string, args []types.Type) string {
 
 // inlineSupport binds a call of one of the supportFunctions. It returns nil for any other function.
 func (b *Binder) inlineSupport(name string, args []expr.Expr) (_ expr.Expr, isStrict bool, _ error) {
-	body := supportExpression(name, typesOf(args))
+	body := supportExpression(name, expr.Types(args))
 	if body == "" {
 		return nil, false, nil
 	}

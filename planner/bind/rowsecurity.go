@@ -234,10 +234,7 @@ func (s *rowSecurity) reveal(barrier *logical.Limit, scan *logical.Scan, command
 
 	// The columns of the policies' subqueries stay below the barrier.
 	if len(n.Cols()) > len(scan.Out) {
-		p := &logical.Project{Input: n, Out: scan.Out}
-		for _, c := range scan.Out {
-			p.Exprs = append(p.Exprs, c.Ref())
-		}
+		p := &logical.Project{Input: n, Out: scan.Out, Exprs: logical.Refs(scan.Out)}
 		n = p
 	}
 	barrier.Input = n

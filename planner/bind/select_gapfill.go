@@ -77,12 +77,12 @@ func (b *Binder) timeBucketGapfill(e *ast.FuncCall, sc *scope) (expr.Expr, error
 			}
 		}
 		if p >= len(parts) || parts[p] != nil {
-			return nil, function.NotFound("time_bucket_gapfill", typesOf(args)).At(e.Pos)
+			return nil, function.NotFound("time_bucket_gapfill", expr.Types(args)).At(e.Pos)
 		}
 		parts[p] = a
 	}
 	if parts[0] == nil || parts[1] == nil {
-		return nil, function.NotFound("time_bucket_gapfill", typesOf(args)).At(e.Pos)
+		return nil, function.NotFound("time_bucket_gapfill", expr.Types(args)).At(e.Pos)
 	}
 	call := parts[:2:2]
 	if parts[2] != nil {
@@ -147,12 +147,12 @@ func (b *Binder) fill(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error
 			}
 		}
 		if p >= len(parts) || parts[p] != nil {
-			return nil, function.NotFound(name, typesOf(args)).At(e.Pos)
+			return nil, function.NotFound(name, expr.Types(args)).At(e.Pos)
 		}
 		parts[p] = a
 	}
 	if parts[0] == nil {
-		return nil, function.NotFound(name, typesOf(args)).At(e.Pos)
+		return nil, function.NotFound(name, expr.Types(args)).At(e.Pos)
 	}
 	f := physical.Fill{Interpolate: name == "interpolate", Value: parts[0]}
 	if f.Value.Type().ID == types.Unknown {
@@ -166,7 +166,7 @@ func (b *Binder) fill(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error
 				return nil, err
 			}
 		default:
-			return nil, function.NotFound(name, typesOf(args)).At(e.Pos)
+			return nil, function.NotFound(name, expr.Types(args)).At(e.Pos)
 		}
 	}
 	f.T = f.Value.Type()

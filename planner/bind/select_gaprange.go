@@ -109,10 +109,7 @@ func (s *rangeSearch) walk(place *logical.Node, time expr.Expr, in *sharedCTE) {
 		s.walk(&n.Input, translated(time, n.Out, n.Exprs), in)
 	case *logical.CTEScan:
 		if c := s.b.sharedByID(n.ID); c != nil && time != nil && logical.Columns(n).Covers(time) {
-			refs := make([]expr.Expr, len(c.with.Out))
-			for i, col := range c.with.Out {
-				refs[i] = col.Ref()
-			}
+			refs := logical.Refs(c.with.Out)
 			s.walk(&c.with.Query, translated(time, n.Out, refs), c)
 		}
 	}

@@ -243,10 +243,7 @@ func (b *Binder) emptySets(agg *logical.Aggregate, sets [][]int, number logical.
 	p := &logical.Project{Input: in}
 	empty := &logical.Values{}
 	out := append(slices.Clone(in.Cols()), real)
-	for _, c := range in.Cols() {
-		p.Exprs = append(p.Exprs, c.Ref())
-	}
-	p.Exprs, p.Out = append(p.Exprs, logical.True()), b.renewed(out)
+	p.Exprs, p.Out = append(logical.Refs(in.Cols()), logical.True()), b.renewed(out)
 	for i, s := range sets {
 		if len(s) > 0 {
 			continue
@@ -265,7 +262,7 @@ func (b *Binder) emptySets(agg *logical.Aggregate, sets [][]int, number logical.
 		return
 	}
 	empty.Out = b.renewed(out)
-	agg.Input = &logical.Append{All: []logical.Node{p, empty}, In: [][]int{ids(p.Out), ids(empty.Out)}, Out: out}
+	agg.Input = &logical.Append{All: []logical.Node{p, empty}, In: [][]int{logical.IDs(p.Out), logical.IDs(empty.Out)}, Out: out}
 	for i, a := range agg.Aggs {
 		if a.Filter != nil {
 			agg.Aggs[i].Filter = expr.And{Args: []expr.Expr{real.Ref(), a.Filter}}

@@ -90,6 +90,6 @@ func (b *Binder) recursive(c *cteScope, outer *scope) (result, error) {
 			return step, err
 		}
 	}
-	n.Step, n.In = step.node, [2][]int{ids(seed.cols), ids(step.cols)}
+	n.Step, n.In = step.node, [2][]int{logical.IDs(seed.cols), logical.IDs(step.cols)}
 	return result{n, n.Out}, b.unusedCTEs(ctes)
 }

@@ -39,9 +39,7 @@ func (b *Binder) groupFirst(agg *logical.Aggregate) ([]expr.Expr, error) {
 	first := &logical.Aggregate{Input: agg.Input, Keys: agg.Keys, KeyCols: b.renewed(agg.KeyCols)}
 	calls := agg.Aggs
 	*agg = logical.Aggregate{Input: first, KeyCols: agg.KeyCols}
-	for _, c := range first.KeyCols {
-		agg.Keys = append(agg.Keys, c.Ref())
-	}
+	agg.Keys = append(agg.Keys, logical.Refs(first.KeyCols)...)
 	r := regrouping{b: b, first: first, second: agg}
 	results := make([]expr.Expr, len(calls))
 	for i, a := range calls {
@@ -80,7 +78,7 @@ func (r *regrouping) add(to *logical.Aggregate, name string, args []expr.Expr, f
 		return nil
 	}
 	call := logical.Agg{Filter: filter}
-	sig, err := function.Resolve(name, typesOf(args))
+	sig, err := function.Resolve(name, expr.Types(args))
 	if err == nil {
 		call.Func = sig.ID
 		call.Args, call.T, err = r.b.arguments(sig, slices.Clone(args), -1)

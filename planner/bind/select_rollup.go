@@ -93,9 +93,7 @@ func (b *Binder) RollupRefresh(o *schema.Object, groups ...Match) (*bound.Statem
 		return nil, err
 	}
 	insert := &logical.Insert{Input: query.Root, Table: b.View().TableByID(o.Rollup().Rows)}
-	for _, c := range query.Out {
-		insert.Row = append(insert.Row, c.ID)
-	}
+	insert.Row = logical.IDs(query.Out)
 	return &bound.Statement{Root: insert, Tag: "INSERT", Writes: true}, nil
 }
 
@@ -158,10 +156,7 @@ func (b *Binder) notBefore(r result, bucket int, from expr.Expr) (result, error)
 	if err != nil {
 		return result{}, err
 	}
-	p := &logical.Project{Input: r.node, Out: slices.Clone(r.cols)}
-	for _, c := range r.cols {
-		p.Exprs = append(p.Exprs, c.Ref())
-	}
+	p := &logical.Project{Input: r.node, Out: slices.Clone(r.cols), Exprs: logical.Refs(r.cols)}
 	p.Exprs[bucket] = expr.Extreme{Max: true, Args: []expr.Expr{p.Exprs[bucket], from}, Less: less.ID, T: t}
 	p.Out[bucket] = b.col(r.cols[bucket].Name, t)
 	return result{p, p.Out}, nil
@@ -267,9 +262,7 @@ func (b *Binder) within(x, from, to expr.Expr) ([]expr.Expr, error) {
 // perRange returns the rows of part for each row of ranges.
 func perRange(ranges logical.Node, part result) result {
 	p := &logical.Project{Input: &logical.Join{Kind: physical.Inner, Left: ranges, Right: part.node, Lateral: true, PerRange: true}, Out: part.cols}
-	for _, c := range part.cols {
-		p.Exprs = append(p.Exprs, c.Ref())
-	}
+	p.Exprs = logical.Refs(part.cols)
 	return result{p, part.cols}
 }
 
@@ -284,9 +277,7 @@ func (b *Binder) appendParts(columns []schema.Column, parts ...result) result {
 	for _, part := range parts {
 		if last := len(columns) - 1; len(part.cols) == last {
 			p := &logical.Project{Input: part.node, Out: append(slices.Clip(part.cols), b.col(columns[last].Name, columns[last].Type))}
-			for _, c := range part.cols {
-				p.Exprs = append(p.Exprs, c.Ref())
-			}
+			p.Exprs = logical.Refs(part.cols)
 			p.Exprs = append(p.Exprs, expr.Const{T: columns[last].Type, Value: vector.NullDatum})
 			part = result{p, p.Out}
 		}

@@ -138,7 +138,7 @@ func (b *Binder) setOpTree(s *ast.SetOp, sc *scope, leaves *[]*item) (result, er
 		}
 		a := &logical.Append{Out: out}
 		a.All = append(a.All, l.node, r.node)
-		a.In = append(a.In, ids(l.cols), ids(r.cols))
+		a.In = append(a.In, logical.IDs(l.cols), logical.IDs(r.cols))
 		if s.All {
 			return result{a, out}, nil
 		}
@@ -170,7 +170,7 @@ func (b *Binder) countSides(l, r result, out []logical.Col, except, all bool) (l
 			p.Exprs, p.Out = append(p.Exprs, c.Ref()), append(p.Out, c)
 		}
 		a.All = append(a.All, p)
-		a.In = append(a.In, append(ids(x.cols), flag.ID))
+		a.In = append(a.In, append(logical.IDs(x.cols), flag.ID))
 	}
 	count, err := function.Resolve("count", nil)
 	if err != nil {
@@ -182,9 +182,7 @@ func (b *Binder) countSides(l, r result, out []logical.Col, except, all bool) (l
 		{Func: count.ID, Filter: expr.Not{X: side.Ref()}, T: int8},
 		{Func: count.ID, Filter: side.Ref(), T: int8},
 	}}
-	for _, c := range out {
-		g.Keys = append(g.Keys, c.Ref())
-	}
+	g.Keys = append(g.Keys, logical.Refs(out)...)
 	if all {
 		return b.repeated(g, lefts, rights, except)
 	}
@@ -218,20 +216,12 @@ func (b *Binder) repeated(g *logical.Aggregate, lefts, rights logical.Col, excep
 		}
 	}
 	args := []expr.Expr{expr.Const{Value: vector.IntDatum(1), T: lefts.T}, times}
-	sig, err := function.Resolve("generate_series", typesOf(args))
+	sig, err := function.Resolve("generate_series", expr.Types(args))
 	if err != nil {
 		return nil, err
 	}
 	call := logical.SetCall{Func: sig.ID, Args: args, Out: []logical.Col{b.col("copy", lefts.T)}}
 	return &logical.ProjectSet{Input: g, Calls: []logical.SetCall{call}}, nil
-}
-
-func ids(cols []logical.Col) []int {
-	out := make([]int, len(cols))
-	for i, c := range cols {
-		out[i] = c.ID
-	}
-	return out
 }
 
 // outputsAs gives the outputs of r the types ts by implicit casts.
@@ -349,7 +339,7 @@ func (b *Binder) valuesNode(rows [][]expr.Expr, cols []logical.Col, subs [][]att
 	flush := func(i int) {
 		if plain > 0 {
 			v := &logical.Values{Rows: rows[i-plain : i], Out: b.renewed(cols)}
-			a.All, a.In = append(a.All, v), append(a.In, ids(v.Out))
+			a.All, a.In = append(a.All, v), append(a.In, logical.IDs(v.Out))
 		}
 		plain = 0
 	}
@@ -364,7 +354,7 @@ func (b *Binder) valuesNode(rows [][]expr.Expr, cols []logical.Col, subs [][]att
 			return nil, err
 		}
 		p := &logical.Project{Input: in, Exprs: r, Out: b.renewed(cols)}
-		a.All, a.In = append(a.All, p), append(a.In, ids(p.Out))
+		a.All, a.In = append(a.All, p), append(a.In, logical.IDs(p.Out))
 	}
 	if plain == len(rows) {
 		return &logical.Values{Rows: rows, Out: cols}, nil

@@ -71,7 +71,7 @@ func (b *Binder) windowCall(name string, u *userAggregate, e *ast.FuncCall, sc *
 		}
 	}
 	if e.WithinGroup {
-		ts := typesOf(args)
+		ts := expr.Types(args)
 		for _, o := range e.OrderBy {
 			x, err := b.bind(o.Expr, &inner)
 			if err != nil {
@@ -399,9 +399,7 @@ func windowNodes(n logical.Node, calls []windowCall, windows []*window) logical.
 func windowKeys(windows []*window) (keys []expr.Expr) {
 	for _, w := range windows {
 		keys = append(keys, w.partition...)
-		for _, k := range w.order {
-			keys = append(keys, k.Expr)
-		}
+		keys = append(keys, physical.KeyExprs(w.order)...)
 	}
 	return keys
 }

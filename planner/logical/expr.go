@@ -149,3 +149,21 @@ func Conjunction(conds []expr.Expr) expr.Expr {
 	}
 	return expr.And{Args: conds}
 }
+
+// Refs returns a reference to each column.
+func Refs(cols []Col) []expr.Expr {
+	refs := make([]expr.Expr, len(cols))
+	for i, c := range cols {
+		refs[i] = c.Ref()
+	}
+	return refs
+}
+
+// IDs returns the ID of each column.
+func IDs(cols []Col) []int {
+	ids := make([]int, len(cols))
+	for i, c := range cols {
+		ids[i] = c.ID
+	}
+	return ids
+}

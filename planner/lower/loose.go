@@ -41,9 +41,7 @@ func loosen(a *physical.Aggregate) {
 		if g.Filter != nil {
 			others = append(others, g.Filter)
 		}
-		for _, k := range g.Order {
-			others = append(others, k.Expr)
-		}
+		others = append(others, physical.KeyExprs(g.Order)...)
 		for _, e := range g.Args {
 			if c, ok := e.(expr.Column); ok && sums(g) {
 				summed = append(summed, c.Index)

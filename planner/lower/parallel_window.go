@@ -39,9 +39,7 @@ func (p *parallelizer) overSortedRows(top physical.Node, keepsOrder bool) physic
 		return top
 	}
 	buckets := &physical.Repartition{Input: s.Input}
-	for _, k := range s.Keys[:shared] {
-		buckets.Keys = append(buckets.Keys, k.Expr)
-	}
+	buckets.Keys = append(buckets.Keys, physical.KeyExprs(s.Keys[:shared])...)
 	if s.Input = buckets; shared == 0 {
 		buckets.Range = new(s.Keys[0])
 	}

@@ -275,20 +275,14 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 
 // unionOf returns an Append without inputs, for so many branches that have its own column IDs.
 func unionOf(cols []logical.Col, branches int) *logical.Append {
-	ids := make([]int, len(cols))
-	for i, c := range cols {
-		ids[i] = c.ID
-	}
+	ids := logical.IDs(cols)
 	return &logical.Append{Out: cols, In: slices.Repeat([][]int{ids}, branches)}
 }
 
 // firstGroups aggregates an input that comes in the order of some group keys, one chunk of whole groups at
 // a time. ok is false if it cannot come in such an order.
 func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool) {
-	refs := make([]expr.Expr, len(n.KeyCols))
-	for i, col := range n.KeyCols {
-		refs[i] = col.Ref()
-	}
+	refs := logical.Refs(n.KeyCols)
 	order := orderOfGroups(refs, above.keys)
 	if len(above.keys) > 0 {
 		order = order[:sharedKeys(above.keys, order)]
@@ -312,7 +306,7 @@ func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool
 		g.keys = g.keys[:1]
 		p = c.sorted(p, n.Input, g)
 	}
-	chunked := &logical.Chunked{Input: p.node, Rows: few(g.rows), Groups: exprsOf(g.keys[:p.keys])}
+	chunked := &logical.Chunked{Input: p.node, Rows: few(g.rows), Groups: physical.KeyExprs(g.keys[:p.keys])}
 	chunked.Body = n.With([]logical.Node{c.chunkOf(n.Input)})
 	if p.keys = 0; len(above.keys) > 0 {
 		// All further keys can be sorted here if the chunks hold the groups that are equal in those before.

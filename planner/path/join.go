@@ -226,7 +226,7 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 			kept = max(kept, leastKept)
 		}
 		if g.isPrefix {
-			g.rows += outerRows / c.est.Of(s.outer).Groups(exprsOf(g.keys))
+			g.rows += outerRows / c.est.Of(s.outer).Groups(physical.KeyExprs(g.keys))
 		}
 		g.rows = max(g.rows/kept, 1)
 	}
@@ -308,14 +308,6 @@ func (c *chooser) hasLargeGroups(n logical.Node) bool {
 		return (len(n.Aggs) == 0 || hasOnlyExtremes(n)) && c.rows(n.Input) > manyMatches*c.rows(n)
 	}
 	return false
-}
-
-func exprsOf(keys []physical.SortKey) []expr.Expr {
-	exprs := make([]expr.Expr, len(keys))
-	for i, k := range keys {
-		exprs[i] = k.Expr
-	}
-	return exprs
 }
 
 // lookup plans a lookup join whose outer side has the goal g, and of which so many outer rows are needed.

@@ -169,7 +169,7 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 	}
 	wanted := g.rows
 	if g.isPrefix || order.keys < len(g.keys) { // all rows that are equal in these keys must be sorted
-		wanted += matching / s.table.Groups(exprsOf(g.keys[:order.keys]))
+		wanted += matching / s.table.Groups(physical.KeyExprs(g.keys[:order.keys]))
 	}
 	kept := min(1, matching/o.entries.Likely)
 	if decides(o.spans, s.n.Filter) {

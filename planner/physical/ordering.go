@@ -142,3 +142,12 @@ func columnsOnly(keys []SortKey) []SortKey {
 	}
 	return keys
 }
+
+// KeyExprs returns the expression of each key.
+func KeyExprs(keys []SortKey) []expr.Expr {
+	exprs := make([]expr.Expr, len(keys))
+	for i, k := range keys {
+		exprs[i] = k.Expr
+	}
+	return exprs
+}

@@ -14,6 +14,15 @@ type Field struct {
 	Type types.Type
 }
 
+// Types returns the type of each field.
+func Types(fields []Field) []types.Type {
+	ts := make([]types.Type, len(fields))
+	for i, f := range fields {
+		ts[i] = f.Type
+	}
+	return ts
+}
+
 // Node is an operator of a plan. Expressions of a node speak of the columns of
 // its input; a Join's residual of the left columns, then the right ones.
 type Node interface {

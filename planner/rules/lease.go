@@ -25,10 +25,7 @@ func inlineLease(w *logical.With) logical.Node {
 	replace = func(n logical.Node) logical.Node {
 		if s, ok := n.(*logical.CTEScan); ok && s.ID == w.ID {
 			scans++
-			p := &logical.Project{Input: w.Query, Out: s.Out}
-			for _, c := range w.Out {
-				p.Exprs = append(p.Exprs, c.Ref())
-			}
+			p := &logical.Project{Input: w.Query, Out: s.Out, Exprs: logical.Refs(w.Out)}
 			return p
 		}
 		before, inputs := scans, slices.Clone(n.Inputs())

@@ -48,10 +48,7 @@ func (x *expander) expand(n logical.Node) logical.Node {
 		}
 	})
 	all := &logical.Append{Out: s.Out, OfPartitions: true}
-	ids := make([]int, len(s.Out))
-	for i, c := range s.Out {
-		ids[i] = c.ID
-	}
+	ids := logical.IDs(s.Out)
 	// A parameter, now() or the time zone is not known yet, so the plan prunes again when it runs.
 	eval := physical.Evaluator{Compute: func(e expr.Expr) (vector.Datum, bool) {
 		d, known := x.constant(e)

@@ -274,10 +274,7 @@ func unionOf(first logical.Node, others []logical.Node) logical.Node {
 	if len(others) == 0 {
 		return first
 	}
-	var ids []int
-	for _, c := range first.Cols() {
-		ids = append(ids, c.ID)
-	}
+	ids := logical.IDs(first.Cols())
 	return &logical.Append{All: slices.Insert(others, 0, first), In: slices.Repeat([][]int{ids}, 1+len(others)), Out: first.Cols()}
 }
 

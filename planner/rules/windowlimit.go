@@ -59,9 +59,7 @@ func firstOfWindow(w *logical.Window, l *logical.Limit, order []physical.SortKey
 	ahead := reach.Rows
 	// The peers of the last row are kept too, because they belong to its frame.
 	first := &logical.Limit{Input: &logical.Sort{Input: w.Input, Keys: w.Order, Limit: -1}, Count: l.Count}
-	for _, k := range w.Order {
-		first.Ties = append(first.Ties, k.Expr)
-	}
+	first.Ties = append(first.Ties, physical.KeyExprs(w.Order)...)
 	// A longer order may prefer any of those peers, and the rows that follow that one would be missing.
 	if ahead > 0 && len(order) > len(w.Order) {
 		return w

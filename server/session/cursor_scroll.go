@@ -49,11 +49,7 @@ func (p *past) returnedBytes(row int64) int64 {
 // limit it returns 53200.
 func (p *past) add(b *vector.Batch) (*vector.Batch, error) {
 	// The vectors of b may also hold the text of rows that were filtered out, or of a whole sorted result.
-	kinds := make([]vector.Kind, len(b.Cols))
-	for i, v := range b.Cols {
-		kinds[i] = v.Kind
-	}
-	own := vector.NewBuilder(kinds...)
+	own := vector.NewBuilder(vector.Kinds(b.Cols)...)
 	if err := own.Append(b); err != nil {
 		return nil, err
 	}

@@ -125,11 +125,7 @@ func (r *nestedRun) collect(b *vector.Batch) error {
 		b = &vector.Batch{Len: b.Len, Sel: sel[1:], Cols: b.Cols}
 	}
 	if r.rows == nil {
-		kinds := make([]vector.Kind, len(b.Cols))
-		for i, v := range b.Cols {
-			kinds[i] = v.Kind
-		}
-		r.rows = vector.NewBuilder(kinds...)
+		r.rows = vector.NewBuilder(vector.Kinds(b.Cols)...)
 	}
 	if err := r.rows.Append(b); err != nil {
 		return err

@@ -155,3 +155,12 @@ func (In) exprNode()       {}
 func (Case) exprNode()     {}
 func (Coalesce) exprNode() {}
 func (Extreme) exprNode()  {}
+
+// Types returns the type of each expression.
+func Types(list []Expr) []types.Type {
+	ts := make([]types.Type, len(list))
+	for i, e := range list {
+		ts[i] = e.Type()
+	}
+	return ts
+}

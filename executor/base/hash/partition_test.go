@@ -21,10 +21,10 @@ func TestPartitions(t *testing.T) {
 	ts := optest.Types(ids...)
 	keys := []types.Type{ts[0], ts[1], ts[2]}
 	write := func(seed uint64, rows []optest.Row) (files [hash.Parts][]optest.Row) {
-		p := hash.NewPartitions(optest.Space(t, -1), optest.Kinds(ts), keys, seed)
+		p := hash.NewPartitions(optest.Space(t, -1), vector.KindsOf(ts), keys, seed)
 		for len(rows) > 0 {
 			n := min(len(rows), 1+r.IntN(50))
-			b := vectortest.Mix(r, vectortest.Batch(optest.Kinds(ts), rows[:n]))
+			b := vectortest.Mix(r, vectortest.Batch(vector.KindsOf(ts), rows[:n]))
 			require.NoError(t, p.Append(b, b.Cols[:3], b.Rows()))
 			rows = rows[n:]
 		}

@@ -57,11 +57,7 @@ func NewDecidedBy(keys []types.Type, positions []int) *Table {
 
 // keeping makes t store its keys.
 func (t *Table) keeping(keys []types.Type) *Table {
-	kinds := make([]vector.Kind, len(keys))
-	for i, k := range keys {
-		kinds[i] = vector.KindOf(k)
-	}
-	t.keys = vector.NewBuilder(kinds...)
+	t.keys = vector.NewBuilder(vector.KindsOf(keys)...)
 	return t
 }
 

@@ -38,10 +38,7 @@ func CompileSet(id function.ID, args []expr.Expr, in, outs []types.Type) (*Set, 
 		return nil, err
 	}
 	s := &Set{args: p, strict: sig.Strict, parts: make([]vector.Scratch, len(args)), argv: make([]*vector.Vector, len(args))}
-	ts := make([]types.Type, len(args))
-	for i, a := range args {
-		ts[i] = a.Type()
-	}
+	ts := expr.Types(args)
 	s.kernel, err = entry(kernel.SetSite{Sig: sig, Args: ts, Outs: outs, Compile: compileNow})
 	return s, err
 }

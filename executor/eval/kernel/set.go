@@ -31,10 +31,7 @@ type SetSite struct {
 // argument row to out, whose columns have the kinds of the site's outs.
 func PerRow(bind func(s SetSite) func(e *Env, out *vector.Builder, args []*vector.Vector, row int) error) func(SetSite) (SetFunc, error) {
 	return func(s SetSite) (SetFunc, error) {
-		kinds := make([]vector.Kind, len(s.Outs))
-		for i, t := range s.Outs {
-			kinds[i] = vector.KindOf(t)
-		}
+		kinds := vector.KindsOf(s.Outs)
 		return &perRowKernel{append: bind(s), kinds: kinds, out: vector.NewBuilder(kinds...)}, nil
 	}
 }

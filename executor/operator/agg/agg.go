@@ -120,10 +120,7 @@ func newAggregate(input op.Operator, in []types.Type, n *physical.Aggregate, giv
 }
 
 func (a *Aggregate) keyTypes() []types.Type {
-	ts := make([]types.Type, len(a.node.Keys))
-	for i, k := range a.node.Keys {
-		ts[i] = k.Type()
-	}
+	ts := expr.Types(a.node.Keys)
 	if a.splitter != nil {
 		ts = append(ts, types.Of(types.Int4))
 	}
@@ -175,9 +172,7 @@ func newCall(g physical.Agg, in []types.Type, mode, gives physical.AggMode, earl
 		} else if !c.collects && mode != physical.Single {
 			return nil, sqlerr.New(sqlerr.InternalError, "partial aggregate %s with DISTINCT or an order", g.Func)
 		}
-		for _, e := range all {
-			c.inputs = append(c.inputs, e.Type())
-		}
+		c.inputs = expr.Types(all)
 	}
 	err := c.begin(gives, earlier)
 	if err != nil || mode == physical.Final || c.follows {
@@ -222,10 +217,7 @@ func (c *call) renew() (err error) {
 		return nil
 	}
 	g := c.agg
-	ts := make([]types.Type, len(g.Args))
-	for i, e := range g.Args {
-		ts[i] = e.Type()
-	}
+	ts := expr.Types(g.Args)
 	strict := false
 	newInner := func(q *op.Context) (state, bool, error) { return newStateOf(q, g, ts) }
 	switch {
@@ -272,10 +264,7 @@ func (c *call) outputs(mode physical.AggMode) []vector.Kind {
 // PartialTypes returns the types of the columns of a Partial: the keys', and for
 // the columns of states a type of their kind.
 func PartialTypes(n *physical.Aggregate) []types.Type {
-	var ts []types.Type
-	for _, k := range n.Keys {
-		ts = append(ts, k.Type())
-	}
+	ts := expr.Types(n.Keys)
 	var calls []*call
 	for _, g := range n.Aggs {
 		c, err := newCall(g, nil, physical.Final, physical.Partial, calls)

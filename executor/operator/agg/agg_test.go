@@ -165,7 +165,7 @@ func TestRunsMatchReference(t *testing.T) {
 		rows := randomRows(r, 600)
 		key := func(r optest.Row) string { return fmt.Sprint(r[1], r[0]) }
 		slices.SortStableFunc(rows, func(a, b optest.Row) int { return strings.Compare(key(a), key(b)) })
-		b := vectortest.Mix(r, vectortest.Batch(optest.Kinds(ts), rows))
+		b := vectortest.Mix(r, vectortest.Batch(vector.KindsOf(ts), rows))
 		got, err := optest.Drain(optest.Context(t, op.Options{}), aggregate(t, &optest.Batches{All: []*vector.Batch{b}}, ts, node(keys, calls, physical.Single)))
 		require.NoError(t, err)
 		same(t, keys, calls, reference(rows, keys, calls), got)

@@ -46,7 +46,7 @@ func benchBatches(n int) []*vector.Batch {
 				rows[k][3] = vector.NullDatum
 			}
 		}
-		b := vectortest.Batch(optest.Kinds(benchTypes), rows)
+		b := vectortest.Batch(vector.KindsOf(benchTypes), rows)
 		b.Cols[5] = new(vector.Scratch).Scale(b.Cols[5], b.Rows()) // as a segment gives it
 		codes := make([]uint32, len(rows))
 		for k := range codes {

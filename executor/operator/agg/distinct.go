@@ -31,10 +31,7 @@ type DistinctOn struct {
 // NewDistinctOn returns a DistinctOn over input, whose columns have the types in.
 // sorted says that rows with equal keys stand together.
 func NewDistinctOn(input op.Operator, in []types.Type, keys []expr.Expr, sorted bool) (*DistinctOn, error) {
-	ts := make([]types.Type, len(keys))
-	for i, k := range keys {
-		ts[i] = k.Type()
-	}
+	ts := expr.Types(keys)
 	p, err := compute.Compile(keys, in)
 	if err != nil {
 		return nil, err

@@ -69,7 +69,7 @@ func (g *groupRows) readRuns() (_ *vector.Batch, differs []bool, err error) {
 
 // pickAll writes the results of an ordered-set aggregate for groups [from, to).
 func (s *sorted) pickAll(from, to int, out *column) error {
-	rows := groupRows{sorted: s, recent: vector.NewBuilder(kindsOf(s.ts)...)}
+	rows := groupRows{sorted: s, recent: vector.NewBuilder(vector.KindsOf(s.ts)...)}
 	for g := from; g < to; g++ {
 		rows.group, rows.size, rows.at = g, s.sizes[g], 0
 		if err := s.set.pick(&rows, g-from, out); err != nil {

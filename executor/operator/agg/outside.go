@@ -28,11 +28,7 @@ func (s *sorted) spill() error {
 	o := &s.outside
 	n, cols := s.rows.Len(), s.rows.Columns()
 	if o.file == nil {
-		kinds := make([]vector.Kind, len(cols))
-		for i, c := range cols {
-			kinds[i] = c.Kind
-		}
-		o.file = s.q.Spool.File(kinds...)
+		o.file = s.q.Spool.File(vector.Kinds(cols)...)
 	}
 	for from := 0; from < n; from += vector.MaxRows {
 		if err := s.q.Check(); err != nil {

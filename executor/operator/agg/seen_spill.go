@@ -28,7 +28,7 @@ type pendingRows struct {
 }
 
 func newPendingRows(q *op.Context, columns []types.Type, keys int, level uint64) *pendingRows {
-	parts := hash.NewPartitions(q.Spool, kindsOf(columns), columns[:keys], level)
+	parts := hash.NewPartitions(q.Spool, vector.KindsOf(columns), columns[:keys], level)
 	return &pendingRows{q: q, types: columns, keys: keys, level: level, parts: parts, groups: vector.Vector{Kind: vector.Int32}}
 }
 
@@ -172,12 +172,4 @@ func (a *Aggregate) addPending() error {
 		a.spilled += pending.parts.Written()
 	}
 	return nil
-}
-
-func kindsOf(columns []types.Type) []vector.Kind {
-	kinds := make([]vector.Kind, len(columns))
-	for i, t := range columns {
-		kinds[i] = vector.KindOf(t)
-	}
-	return kinds
 }

@@ -104,9 +104,7 @@ func newSorted(g physical.Agg, ts []types.Type, newInner func(*op.Context) (stat
 		s.keys = append(s.keys, sort.Key{Column: firstArg + at(all, k.Expr), T: k.Expr.Type(), Desc: k.Desc, NullsFirst: k.NullsFirst})
 	}
 	s.types = []types.Type{types.Of(types.Int4)}
-	for _, e := range all {
-		s.types = append(s.types, e.Type())
-	}
+	s.types = append(s.types, expr.Types(all)...)
 	s.direct = len(s.types) - len(g.Direct)
 	if _, ok := s.set.(*hypothetical); ok {
 		s.flag = len(s.types)
@@ -120,7 +118,7 @@ func newSorted(g physical.Agg, ts []types.Type, newInner func(*op.Context) (stat
 
 // builder returns an empty builder of the columns that are kept.
 func (s *sorted) builder() *vector.Builder {
-	return vector.NewBuilder(kindsOf(s.types)...)
+	return vector.NewBuilder(vector.KindsOf(s.types)...)
 }
 
 func (s *sorted) resize(groups int) {

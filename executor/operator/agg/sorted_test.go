@@ -104,7 +104,7 @@ func TestOrderedMemoryIsBounded(t *testing.T) {
 		for i := range rows {
 			rows[i] = optest.Row{vector.IntDatum(int64((at + i) % groups)), vector.FloatDatum(float64((at + i) * 7919 % n))}
 		}
-		batches = append(batches, vectortest.Batch(optest.Kinds(ts), rows))
+		batches = append(batches, vectortest.Batch(vector.KindsOf(ts), rows))
 	}
 	x := expr.Column{Index: 1, T: ts[1]}
 	order := []physical.SortKey{{Expr: x}}

@@ -28,7 +28,7 @@ type frozen struct {
 // freeze makes a the owner of the groups that it has.
 func (a *Aggregate) freeze() {
 	a.frozen = &frozen{
-		parts: hash.NewPartitions(a.q.Spool, kindsOf(a.in), a.keyTypes(), a.level+1),
+		parts: hash.NewPartitions(a.q.Spool, vector.KindsOf(a.in), a.keyTypes(), a.level+1),
 		over:  a.bytes() - a.account.Used(),
 		known: make([]uint16, 0, vector.MaxRows), // not nil: that would select all rows
 		other: make([]uint16, 0, vector.MaxRows),

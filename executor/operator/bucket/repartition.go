@@ -64,10 +64,7 @@ func (r *Repartition) Fill() (workers int, err error) {
 }
 
 func (r *Repartition) fillByHash() error {
-	keyTypes := make([]types.Type, len(r.node.Keys))
-	for i, k := range r.node.Keys {
-		keyTypes[i] = k.Type()
-	}
+	keyTypes := expr.Types(r.node.Keys)
 	err := op.Drain(r.q, r.input, func() (op.Sink, error) {
 		w, hasher := r.store.Writer(), hash.NewHasher(keyTypes, 0)
 		sink, err := WithKeys(r.node.Keys, r.columns, func(q *op.Context, b *vector.Batch, keys []*vector.Vector) error {

@@ -58,9 +58,7 @@ type block struct {
 // NewStore returns an empty Store that keeps at most a share of work_mem in memory.
 func NewStore(q *op.Context, columns []types.Type, share float64) *Store {
 	s := &Store{notNull: len(columns), account: q.Memory.Child("repartitioning"), workMem: int64(min(share*float64(q.OperatorMemory()), math.MaxInt64/2))}
-	for _, t := range columns {
-		s.kinds = append(s.kinds, vector.KindOf(t))
-	}
+	s.kinds = vector.KindsOf(columns)
 	// The buffers of all writers take at most an eighth of the memory, because they grow by doubling.
 	parts := 16 * int64(q.Workers)
 	s.blockBytes = min(max(q.OperatorMemory()/parts, minBlockBytes), max(q.Memory.Room()/parts, spool.PieceSize), maxBlockBytes)

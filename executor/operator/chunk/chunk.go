@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // Chunked is the operator of physical.Chunked.
@@ -41,9 +42,7 @@ func New(input op.Operator, in []types.Type, n *physical.Chunked, newBody func(*
 	if len(n.Groups) == 0 {
 		return c, nil
 	}
-	for _, e := range n.Groups {
-		c.source.groupTypes = append(c.source.groupTypes, e.Type())
-	}
+	c.source.groupTypes = expr.Types(n.Groups)
 	var err error
 	c.source.groups, err = compute.Compile(n.Groups, in)
 	return c, err

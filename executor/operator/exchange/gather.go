@@ -69,7 +69,7 @@ type parcel struct {
 // fill makes p a copy of b. Memory that a large batch has left is not kept.
 func (p *parcel) fill(q *op.Context, b *vector.Batch) error {
 	if p.rows == nil || p.rows.Bytes() > 2*int64(q.TextBudget) {
-		p.rows = vector.NewBuilder(kindsOf(b)...)
+		p.rows = vector.NewBuilder(vector.Kinds(b.Cols)...)
 	}
 	p.rows.Reset()
 	if err := p.rows.Append(b); err != nil {
@@ -195,14 +195,6 @@ func (g *Gather) run(o op.Operator) error {
 			return g.workers.Cause()
 		}
 	}
-}
-
-func kindsOf(b *vector.Batch) []vector.Kind {
-	kinds := make([]vector.Kind, len(b.Cols))
-	for i, v := range b.Cols {
-		kinds[i] = v.Kind
-	}
-	return kinds
 }
 
 // fail keeps the first error and stops the other workers.

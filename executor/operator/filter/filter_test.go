@@ -62,7 +62,7 @@ func TestFilterKeepsTrueRows(t *testing.T) {
 // A batch of which at most a quarter survives comes out dense; of which more, as
 // it was, with a selection; of which all, as it was.
 func TestFilterNarrows(t *testing.T) {
-	b := vectortest.Batch(optest.Kinds(ts), rowsOf(rand.New(rand.NewPCG(1, 1)), 8))
+	b := vectortest.Batch(vector.KindsOf(ts), rowsOf(rand.New(rand.NewPCG(1, 1)), 8))
 	var narrow vector.Batch
 	var dense vector.Window
 	require.Nil(t, filter.Narrow(b, nil, &narrow, &dense))

@@ -55,11 +55,7 @@ type cursor struct {
 // New returns the operator of n over input, whose columns have the types in.
 func New(input op.Operator, in []types.Type, n *physical.GapFill) (*GapFill, error) {
 	g := &GapFill{input: input, in: in, n: n}
-	kinds := make([]vector.Kind, len(in))
-	for i, t := range in {
-		kinds[i] = vector.KindOf(t)
-	}
-	g.rows = vector.NewBuilder(kinds...)
+	g.rows = vector.NewBuilder(vector.KindsOf(in)...)
 	for _, k := range n.Keys {
 		g.keys = append(g.keys, k.(expr.Column).Index)
 	}
@@ -68,7 +64,7 @@ func New(input op.Operator, in []types.Type, n *physical.GapFill) (*GapFill, err
 	}
 	g.slices = make([]vector.Scratch, len(in)+len(n.Fills))
 	g.out.Cols = make([]*vector.Vector, len(in)+len(n.Fills))
-	g.column.Kind = kinds[n.Time]
+	g.column.Kind = vector.KindOf(in[n.Time])
 	return g, nil
 }
 

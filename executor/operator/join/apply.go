@@ -74,7 +74,7 @@ func NewApply(left op.Operator, right func() (op.Operator, error), n *physical.A
 	l, r := fieldTypes(n.Left), fieldTypes(n.Right)
 	a := &Apply{
 		kind: n.Kind, left: left, make: right, params: n.Params, first: n.First, memo: n.Memo, isLimited: n.IsLimited,
-		lkinds: kindsOf(l), rkinds: kindsOf(r), readsVirtual: physical.ReadsVirtual(n.Right),
+		lkinds: vector.KindsOf(l), rkinds: vector.KindsOf(r), readsVirtual: physical.ReadsVirtual(n.Right),
 	}
 	a.kept, a.row = vector.NewBuilder(a.rkinds...), make([]vector.Datum, len(l))
 	outs := a.lkinds
@@ -98,14 +98,6 @@ func NewApply(left op.Operator, right func() (op.Operator, error), n *physical.A
 		a.residual, err = compute.CompileFilter(residual, append(append([]types.Type(nil), l...), r...))
 	}
 	return a, err
-}
-
-func kindsOf(ts []types.Type) []vector.Kind {
-	kinds := make([]vector.Kind, len(ts))
-	for i, t := range ts {
-		kinds[i] = vector.KindOf(t)
-	}
-	return kinds
 }
 
 func (a *Apply) filters() bool { return a.kind == physical.Semi || a.kind == physical.Anti }

@@ -79,9 +79,7 @@ func NewBuild(input op.Operator, n *physical.Join) (*Build, error) {
 	if b.times, err = newTimes(n, in); err != nil || len(n.RightKeys) == 0 {
 		return b, err
 	}
-	for _, k := range n.RightKeys {
-		b.types = append(b.types, k.Type())
-	}
+	b.types = expr.Types(n.RightKeys)
 	if b.keys, err = compute.Compile(n.RightKeys, in); err != nil {
 		return nil, err
 	}

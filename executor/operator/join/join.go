@@ -80,14 +80,7 @@ func New(left op.Operator, build *Build, owned bool, n *physical.Join) (*Join, e
 	return j, err
 }
 
-func fieldTypes(n physical.Node) []types.Type {
-	fields := n.Fields()
-	ts := make([]types.Type, len(fields))
-	for i, f := range fields {
-		ts[i] = f.Type
-	}
-	return ts
-}
+func fieldTypes(n physical.Node) []types.Type { return physical.Types(n.Fields()) }
 
 // AwaitLeftRow makes the join read its right side only after the left side has returned a row.
 func (j *Join) AwaitLeftRow() { j.left = &lookahead{Operator: j.left} }

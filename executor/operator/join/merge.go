@@ -61,10 +61,7 @@ func NewMerge(left, right op.Operator, n *physical.Join) (*Merge, error) {
 	for i, e := range n.LeftKeys {
 		keys[i] = sort.Key{T: e.Type(), Desc: n.Merge == physical.MergeDescending}
 	}
-	kinds := make([]vector.Kind, len(r))
-	for i, t := range r {
-		kinds[i] = vector.KindOf(t)
-	}
+	kinds := vector.KindsOf(r)
 	m.own = sort.NewOrdered(keys)
 	for _, w := range []*window{&m.window, &m.spare} {
 		*w = window{vector.NewBuilder(kinds...), sort.NewOrdered(keys)}

@@ -69,7 +69,7 @@ func (p *PerRange) checkRanges(last bool) error {
 // NewPerRange returns the operator of n over left; right makes the operators of its right side
 // for the parameters that they will run with.
 func NewPerRange(left op.Operator, right func(params []vector.Datum) (op.Operator, error), n *physical.Apply) *PerRange {
-	return &PerRange{node: n, left: left, make: right, kinds: kindsOf(fieldTypes(n.Left))}
+	return &PerRange{node: n, left: left, make: right, kinds: vector.KindsOf(fieldTypes(n.Left))}
 }
 
 // Open opens the left side.

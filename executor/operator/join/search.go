@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/eval/compute"
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -65,7 +64,7 @@ func NewSearch(left op.Operator, right func() (op.Operator, error), n *physical.
 // Open opens the left side.
 func (s *Search) Open(q *op.Context) error {
 	s.q, s.account = q, q.Memory.Child("ASOF join")
-	s.rows, s.ids = vector.NewBuilder(kindsOf(fieldTypes(s.node.Left))...), make([]uint32, vector.MaxRows)
+	s.rows, s.ids = vector.NewBuilder(vector.KindsOf(fieldTypes(s.node.Left))...), make([]uint32, vector.MaxRows)
 	s.within, s.step, s.batches = s.distanceLimit(), s.firstStep(), 1
 	s.isDone, s.matched, s.sent, s.portion = false, nil, 0, math.MaxInt
 	return s.left.Open(q)
@@ -94,12 +93,9 @@ func (s *Search) Next() (*vector.Batch, error) {
 
 // readChunk reads as many left rows as fit in memory together with their partners.
 func (s *Search) readChunk() error {
-	keyTypes := make([]types.Type, len(s.node.LeftKeys))
-	for i, k := range s.node.LeftKeys {
-		keyTypes[i] = k.Type()
-	}
+	keyTypes := expr.Types(s.node.LeftKeys)
 	s.rows.Reset()
-	s.partners.reset(keyTypes, kindsOf(fieldTypes(s.node.Right)), s.node.Asof)
+	s.partners.reset(keyTypes, vector.KindsOf(fieldTypes(s.node.Right)), s.node.Asof)
 	for batches := 0; !s.node.IsLimited || batches < s.batches; batches++ {
 		b, err := s.left.Next()
 		if s.isDone = b == nil; s.isDone || err != nil {

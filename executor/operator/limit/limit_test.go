@@ -77,7 +77,7 @@ func TestLimitEdges(t *testing.T) {
 func TestSingle(t *testing.T) {
 	optest.Sizes(t, func(t *testing.T, r *rand.Rand, q *op.Context) {
 		for n := range 4 {
-			got, err := optest.Drain(q, limit.NewSingle(optest.NewSource(r, ts, rowsOf(n)), optest.Kinds(ts)))
+			got, err := optest.Drain(q, limit.NewSingle(optest.NewSource(r, ts, rowsOf(n)), vector.KindsOf(ts)))
 			switch n {
 			case 0:
 				require.Equal(t, []optest.Row{{vector.NullDatum}}, got)

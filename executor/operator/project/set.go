@@ -53,9 +53,7 @@ func NewSet(input op.Operator, in []types.Type, n *physical.ProjectSet) (*Set, e
 	}
 	for i, c := range n.Calls {
 		to := &s.calls[i]
-		for _, t := range c.Out {
-			to.kinds = append(to.kinds, vector.KindOf(t))
-		}
+		to.kinds = vector.KindsOf(c.Out)
 		var err error
 		if c.Func == "" {
 			to.value, err = compute.Compile(c.Args, in)

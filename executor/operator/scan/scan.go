@@ -316,11 +316,7 @@ func without(conds []expr.Expr, positions []int) []expr.Expr {
 
 // types returns those of the columns.
 func (s *Scan) types() []types.Type {
-	ts := make([]types.Type, len(s.source.node.Out))
-	for i, f := range s.source.node.Out {
-		ts[i] = f.Type
-	}
-	return ts
+	return physical.Types(s.source.node.Out)
 }
 
 // newReading returns how columns of the types in are read for a filter.

@@ -60,11 +60,7 @@ func (s *Sort) spill() error {
 
 // kinds returns the kinds of the kept columns.
 func (s *Sort) kinds() []vector.Kind {
-	var kinds []vector.Kind
-	for _, v := range s.columns() {
-		kinds = append(kinds, v.Kind)
-	}
-	return kinds
+	return vector.Kinds(s.columns())
 }
 
 // blockRows returns how many of the kept rows make a block.

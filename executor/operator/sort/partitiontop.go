@@ -57,11 +57,8 @@ func (p *PartitionTop) Open(q *op.Context) error {
 	if count, err := compute.Eval(q, p.node.Count); err == nil && count.I <= maxPartitionTop {
 		p.count = int(max(count.I, 1))
 	}
-	var keys []types.Type
-	for _, e := range p.node.Partition {
-		keys = append(keys, e.Type())
-	}
-	if keys != nil {
+	keys := expr.Types(p.node.Partition)
+	if len(keys) > 0 {
 		p.partitions = hash.NewNumbers(keys)
 		p.partitions.Watch(q.Check)
 	}

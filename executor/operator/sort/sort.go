@@ -93,11 +93,7 @@ func (s *Sort) choose(keep op.Keep) {
 func newSort(input op.Operator, in []types.Type, n *physical.Sort) (*Sort, error) {
 	keys := n.Keys
 	s := &Sort{input: input, width: len(in), limit: n.Limit, planned: n.Limit, count: n.Count, offset: n.Offset}
-	kinds := make([]vector.Kind, len(in))
-	for i, t := range in {
-		kinds[i] = vector.KindOf(t)
-	}
-	s.rows = vector.NewBuilder(kinds...)
+	s.rows = vector.NewBuilder(vector.KindsOf(in)...)
 	exprs := make([]expr.Expr, len(keys))
 	for i, k := range keys {
 		exprs[i] = k.Expr

@@ -56,8 +56,8 @@ type Steps struct {
 // NewSteps returns the Steps of seed; step makes the operators of a step, which
 // read w.
 func NewSteps(seed op.Operator, step func() (op.Operator, error), w *Work, out []types.Type) *Steps {
-	w.rows = vector.NewBuilder(Kinds(out)...)
-	return &Steps{step: step, work: w, next: vector.NewBuilder(Kinds(out)...), now: seed}
+	w.rows = vector.NewBuilder(vector.KindsOf(out)...)
+	return &Steps{step: step, work: w, next: vector.NewBuilder(vector.KindsOf(out)...), now: seed}
 }
 
 // Open opens the seed.

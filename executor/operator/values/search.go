@@ -139,10 +139,7 @@ func (c *CTE) indexFor(s *Search, q *op.Context) (*index, error) {
 
 // fill builds an index, unless the rows are few or it does not fit in memory.
 func (c *CTE) fill(x *index, s *Search, q *op.Context) error {
-	columns := make([]types.Type, len(s.node.Out))
-	for i, f := range s.node.Out {
-		columns[i] = f.Type
-	}
+	columns := physical.Types(s.node.Out)
 	keys, err := compute.Compile([]expr.Expr{s.key}, columns)
 	if err != nil {
 		return err

@@ -22,20 +22,11 @@ type Values struct {
 
 // New returns a Values of rows of these types.
 func New(rows [][]expr.Expr, out []types.Type) *Values {
-	return &Values{rows: rows, row: make([]vector.Datum, len(out)), out: vector.NewBuilder(Kinds(out)...)}
+	return &Values{rows: rows, row: make([]vector.Datum, len(out)), out: vector.NewBuilder(vector.KindsOf(out)...)}
 }
 
 // Follow makes v evaluate only the rows that are in demand.
 func (v *Values) Follow(d *op.Demand) { v.wanted = d }
-
-// Kinds returns the kinds of columns of these types.
-func Kinds(ts []types.Type) []vector.Kind {
-	kinds := make([]vector.Kind, len(ts))
-	for i, t := range ts {
-		kinds[i] = vector.KindOf(t)
-	}
-	return kinds
-}
 
 // Open has nothing to open.
 func (v *Values) Open(q *op.Context) error {

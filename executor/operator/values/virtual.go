@@ -57,7 +57,7 @@ type Virtual struct {
 func NewVirtual(p Provider, namespace, name string, ordinals []int, out []types.Type) *Virtual {
 	return &Virtual{
 		provider: p, namespace: namespace, name: name, ordinals: ordinals,
-		out: vector.NewBuilder(Kinds(out)...),
+		out: vector.NewBuilder(vector.KindsOf(out)...),
 	}
 }
 

@@ -37,7 +37,7 @@ func BenchmarkWindow(b *testing.B) {
 			}
 			n++
 		}
-		batches = append(batches, vectortest.Batch(optest.Kinds(ts), rows))
+		batches = append(batches, vectortest.Batch(vector.KindsOf(ts), rows))
 	}
 	// As an operator below gives them, the vectors stand in the processor's cache.
 	for len(batches) < 256 {

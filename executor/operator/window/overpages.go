@@ -100,11 +100,7 @@ func (lf *leaf) read(f *far, page int) error {
 func (f *far) overSpan(from, to uint32) (*result, error) {
 	l := f.l
 	if f.span == nil {
-		kinds := make([]vector.Kind, len(l.page.in))
-		for i, t := range l.page.in {
-			kinds[i] = vector.KindOf(t)
-		}
-		f.span = vector.NewBuilder(kinds...)
+		f.span = vector.NewBuilder(vector.KindsOf(l.page.in)...)
 	}
 	f.span.Reset()
 	for at := int(from); at < int(to); {

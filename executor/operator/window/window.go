@@ -72,10 +72,7 @@ func New(input op.Operator, in []types.Type, n *physical.Window) (*Window, error
 		}
 		w.calls = append(w.calls, c)
 	}
-	kinds := make([]vector.Kind, len(in))
-	for i, t := range in {
-		kinds[i] = vector.KindOf(t)
-	}
+	kinds := vector.KindsOf(in)
 	w.kinds, w.rows, w.spare = kinds, vector.NewBuilder(kinds...), vector.NewBuilder(kinds...)
 	w.results = make([]*result, len(w.calls))
 	w.slices = make([]vector.Scratch, len(in)+len(w.calls))

@@ -396,7 +396,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		for i := range rows {
 			rows[i] = optest.Row{vector.IntDatum(int64(at + i)), vector.FloatDatum(1)}
 		}
-		batches = append(batches, vectortest.Batch(optest.Kinds(ts), rows))
+		batches = append(batches, vectortest.Batch(vector.KindsOf(ts), rows))
 	}
 	x := []expr.Expr{expr.Column{Index: 1, T: ts[1]}}
 	behind := physical.Frame{Mode: physical.RowsFrame, Start: physical.FrameBound{Kind: physical.CurrentRow}, End: physical.FrameBound{Kind: physical.UnboundedFollowing}}

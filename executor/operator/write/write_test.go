@@ -164,7 +164,7 @@ func TestUpdateAndDelete(t *testing.T) {
 	optest.Sizes(t, func(t *testing.T, r *rand.Rand, q *op.Context) {
 		for copies := 1; copies <= 3; copies++ {
 			m := scantest.New()
-			require.NoError(t, m.Insert(context.Background(), table, vectortest.Batch(optest.Kinds(columns), rowsOf(0, 50))))
+			require.NoError(t, m.Insert(context.Background(), table, vectortest.Batch(vector.KindsOf(columns), rowsOf(0, 50))))
 			ts, rows := changes(t, m, copies)
 			u, err := write.NewUpdate(optest.NewSource(r, ts, rows), ts, m, table, nil, nil, []expr.Expr{expr.Column{Index: 2, T: columns[1]}}, copies > 1)
 			require.NoError(t, err)

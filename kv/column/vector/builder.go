@@ -610,11 +610,7 @@ func appendGather[T any, I uint16 | uint32](dst, src []T, rows []I) []T {
 
 // Keep reduces the rows to those named, in that order.
 func (b *Builder) Keep(rows []uint32) error {
-	kinds := make([]Kind, len(b.cols))
-	for i, v := range b.cols {
-		kinds[i] = v.Kind
-	}
-	kept := NewBuilder(kinds...)
+	kept := NewBuilder(Kinds(b.cols)...)
 	if err := kept.AppendRows(b.cols, rows); err != nil {
 		return err
 	}

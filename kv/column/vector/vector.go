@@ -32,6 +32,24 @@ func KindOf(t types.Type) Kind {
 	return k
 }
 
+// KindsOf returns the Kind of each type.
+func KindsOf(ts []types.Type) []Kind {
+	kinds := make([]Kind, len(ts))
+	for i, t := range ts {
+		kinds[i] = KindOf(t)
+	}
+	return kinds
+}
+
+// Kinds returns the Kind of each vector.
+func Kinds(columns []*Vector) []Kind {
+	kinds := make([]Kind, len(columns))
+	for i, v := range columns {
+		kinds[i] = v.Kind
+	}
+	return kinds
+}
+
 // LookupKind is KindOf for an id that was read: ok is false if it is of no type with values.
 func LookupKind(id types.ID) (_ Kind, ok bool) {
 	if id.IsArray() {

@@ -12,7 +12,7 @@ func Cut(ts []types.Type, rows []Row) []*vector.Batch {
 	var all []*vector.Batch
 	for len(rows) > 0 {
 		n := min(len(rows), vector.MaxRows)
-		all = append(all, vectortest.Batch(Kinds(ts), rows[:n]))
+		all = append(all, vectortest.Batch(vector.KindsOf(ts), rows[:n]))
 		rows = rows[n:]
 	}
 	return all

@@ -22,15 +22,6 @@ import (
 // Row is one row of values.
 type Row = []vector.Datum
 
-// Kinds returns the kinds of columns of these types.
-func Kinds(ts []types.Type) []vector.Kind {
-	kinds := make([]vector.Kind, len(ts))
-	for i, t := range ts {
-		kinds[i] = vector.KindOf(t)
-	}
-	return kinds
-}
-
 // Types returns types without modifiers.
 func Types(ids ...types.ID) []types.Type {
 	ts := make([]types.Type, len(ids))
@@ -78,7 +69,7 @@ func (s *Source) Next() (*vector.Batch, error) {
 	if s.Rand != nil {
 		n = 1 + s.Rand.IntN(n)
 	}
-	b := vectortest.Batch(Kinds(s.Types), s.Rows[s.next:s.next+n])
+	b := vectortest.Batch(vector.KindsOf(s.Types), s.Rows[s.next:s.next+n])
 	s.next += n
 	if s.Rand != nil {
 		b = vectortest.Mix(s.Rand, b)

@@ -51,11 +51,7 @@ func copyBatches(next func() (*vector.Batch, error), bytes int64) (batches []*ve
 			return batches, err
 		}
 		// vector.Copy would share dictionaries, and copy all of an arena of which b uses a part.
-		kinds := make([]vector.Kind, len(b.Cols))
-		for i, v := range b.Cols {
-			kinds[i] = v.Kind
-		}
-		rows := vector.NewBuilder(kinds...)
+		rows := vector.NewBuilder(vector.Kinds(b.Cols)...)
 		if err := rows.Append(b); err != nil {
 			return nil, err
 		}
