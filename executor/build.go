@@ -484,13 +484,12 @@ func (b *builder) mergeJoin(n *physical.Join) (op.Operator, error) {
 			}
 		}
 	}
-	dropsLeft := n.Kind == physical.Inner || n.Kind == physical.Semi
-	if (dropsLeft || n.Kind == physical.Left) && b.env.analysis.Effect(n) < expr.Raises {
+	if b.env.analysis.Effect(n) < expr.Raises {
 		below = new(*b)
 		below.floors = map[*physical.Scan]scan.Floor{}
 		maps.Copy(below.floors, b.floors)
 		follow(n.Right, n.RightKeys[0], func() vector.Datum { return m.LeftKey() })
-		if dropsLeft {
+		if n.Kind != physical.Left {
 			follow(n.Left, n.LeftKeys[0], func() vector.Datum { return m.RightKey() })
 		}
 	}

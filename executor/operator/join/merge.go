@@ -2,17 +2,19 @@ package join
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/eval/compute"
 	"github.com/dejaq/fasti/executor/operator/sort"
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // Merge joins two inputs that come in the order of their keys. It reads both once, side
-// by side, and keeps the right rows of one key and what is left of a batch.
+// by side, and keeps the right rows of one key and what is left of a batch. It is an inner, semi
+// or left join, and a left one has no residual, because the planner merges no other joins.
 type Merge struct {
 	matches
 	left, right         op.Operator
@@ -29,14 +31,10 @@ type Merge struct {
 	window, spare window
 	first, end    int
 	match         int  // of the equal ones: the next to pair
-	told          int  // rows before it have been given, if they have no partner
 	last          bool // no more rows come from the right
 
-	// inline: a left row without a partner is a pair like others, so that rows stay in
-	// order.
-	inline bool
-	buf    []uint16
-	tail   []uint32
+	buf  []uint16
+	tail []uint32
 }
 
 // window is a stretch of right rows, without those that have a NULL key.
@@ -47,6 +45,9 @@ type window struct {
 
 // NewMerge returns the join of left and right.
 func NewMerge(left, right op.Operator, n *physical.Join) (*Merge, error) {
+	if n.Kind != physical.Inner && n.Kind != physical.Semi && (n.Kind != physical.Left || len(n.Residual) > 0) {
+		return nil, sqlerr.New(sqlerr.InternalError, "a merge join of kind %d with %d further conditions", n.Kind, len(n.Residual))
+	}
 	m := &Merge{matches: matches{kind: n.Kind}, left: left, right: right}
 	l, r := fieldTypes(n.Left), fieldTypes(n.Right)
 	m.pairs = newPairWindow(l, r)
@@ -67,9 +68,8 @@ func NewMerge(left, right op.Operator, n *physical.Join) (*Merge, error) {
 		*w = window{vector.NewBuilder(kinds...), sort.NewOrdered(keys)}
 	}
 	if len(n.Residual) > 0 {
-		m.residual, err = compute.CompileFilter(n.Residual, append(append(make([]types.Type, 0, len(l)+len(r)), l...), r...))
+		m.residual, err = compute.CompileFilter(n.Residual, slices.Concat(l, r))
 	}
-	m.inline = m.kind == physical.Left && m.residual == nil
 	return m, err
 }
 
@@ -77,9 +77,6 @@ func NewMerge(left, right op.Operator, n *physical.Join) (*Merge, error) {
 func (m *Merge) Open(q *op.Context) error {
 	m.q, m.account = q, q.Memory.Child("merge join")
 	m.lefts, m.rights = make([]uint32, 0, q.BatchRows), make([]uint32, 0, q.BatchRows)
-	if m.kind == physical.Right || m.kind == physical.Full {
-		m.seenRight = []uint64{}
-	}
 	if err := m.right.Open(q); err != nil {
 		return err
 	}
@@ -93,15 +90,12 @@ func (m *Merge) Next() (*vector.Batch, error) {
 			return nil, err
 		}
 		if m.batch == nil {
-			if m.last && m.first == m.window.keys.Len() && (m.kind == physical.Inner || m.kind == physical.Semi) {
+			if m.last && m.first == m.window.keys.Len() && m.kind != physical.Left {
 				return nil, nil // no left row can find a partner
 			}
 			b, err := m.left.Next()
-			if err != nil {
+			if b == nil || err != nil {
 				return nil, err
-			}
-			if b == nil {
-				return m.rest()
 			}
 			if err := m.take(b); err != nil {
 				return nil, err
@@ -114,7 +108,7 @@ func (m *Merge) Next() (*vector.Batch, error) {
 		case len(m.lefts) > 0:
 			out, err = m.emit(m.window.rows.Columns())
 		case more:
-			out, err = m.load()
+			err = m.load()
 		default:
 			out = m.finish()
 		}
@@ -170,17 +164,17 @@ func (m *Merge) pair() (more bool) {
 			}
 		}
 		switch {
-		case m.kind >= physical.Semi && m.residual == nil:
+		case m.kind == physical.Semi && m.residual == nil:
 			if partners > 0 {
 				m.seen[r>>6] |= 1 << (r & 63)
 			}
-		case partners == 0 && m.inline:
+		case partners == 0 && m.kind == physical.Left: // it is a pair like others, so that rows stay in order
 			if len(m.lefts) == m.q.BatchRows {
 				return false
 			}
 			m.lefts, m.rights = append(m.lefts, uint32(r)), append(m.rights, vector.NoRow)
 		}
-		for ; m.match < partners && (m.kind < physical.Semi || m.residual != nil); m.match++ {
+		for ; m.match < partners && (m.kind != physical.Semi || m.residual != nil); m.match++ {
 			if len(m.lefts) == m.q.BatchRows {
 				return false
 			}
@@ -193,117 +187,43 @@ func (m *Merge) pair() (more bool) {
 	return false
 }
 
-// load drops the right rows that are less than the left one and reads further ones. It
-// returns right rows, of Right and Full, for which no partner can come any more.
-func (m *Merge) load() (*vector.Batch, error) {
-	if out := m.unmatched(); out != nil || m.last {
-		return out, nil
-	}
+// load drops the right rows that are less than the left one and reads further ones.
+func (m *Merge) load() error {
 	m.tail = m.tail[:0]
 	for i := m.first; i < m.window.keys.Len(); i++ {
 		m.tail = append(m.tail, uint32(i))
 	}
 	m.spare.rows.Reset()
 	if err := m.spare.rows.AppendRows(m.window.rows.Columns(), m.tail); err != nil {
-		return nil, err
+		return err
 	}
 	if err := m.spare.keys.Take(m.window.keys, m.tail); err != nil {
-		return nil, err
+		return err
 	}
 	m.window, m.spare = m.spare, m.window
-	if m.seenRight != nil {
-		for i, old := range m.tail {
-			bit := m.seenRight[old>>6] >> (old & 63) & 1
-			m.seenRight[i>>6] = m.seenRight[i>>6]&^(1<<(uint(i)&63)) | bit<<(uint(i)&63)
-		}
-	}
-	m.end = max(m.end-m.first, 0)
-	m.first, m.told = 0, 0
+	m.first, m.end = 0, max(m.end-m.first, 0)
 	b, err := m.right.Next()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if b == nil {
 		m.last = true
-		return nil, nil
+		return nil
 	}
 	keys, err := m.rightKeys.Run(m.q, b)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	some := notNull(keys, b.Rows(), &m.buf)
 	if len(some) > 0 {
 		if err := m.window.rows.AppendChecked(&vector.Batch{Len: b.Len, Sel: some, Cols: b.Cols}, m.q.Check); err != nil {
-			return nil, err
+			return err
 		}
 		if err := m.window.keys.Append(keys, b.Len, some); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if err := m.account.Set(m.window.bytes() + m.spare.bytes()); err != nil || m.seenRight == nil {
-		return nil, err
-	}
-	return m.extend(b, some), nil
-}
-
-// extend makes room to remember which of the rows in work have found a partner, and
-// returns the rows of b that have none for certain: those not in some.
-func (m *Merge) extend(b *vector.Batch, some []uint16) *vector.Batch {
-	n, old := m.window.keys.Len(), len(m.tail)
-	for len(m.seenRight)*64 < n {
-		m.seenRight = append(m.seenRight, 0)
-	}
-	for i := old; i < n; i++ {
-		m.seenRight[i>>6] &^= 1 << (uint(i) & 63)
-	}
-	if len(some) == b.Count() {
-		return nil
-	}
-	m.rights = m.rights[:0]
-	for _, r := range b.Rows().Selection() {
-		if len(some) > 0 && some[0] == r {
-			some = some[1:]
-			continue
-		}
-		m.rights = append(m.rights, uint32(r))
-	}
-	return m.pairs.rightOnly(b.Cols, m.rights)
-}
-
-// unmatched returns right rows that all left rows have passed and none was paired with;
-// nil when there are no more.
-func (m *Merge) unmatched() *vector.Batch {
-	if m.seenRight == nil {
-		return nil
-	}
-	m.rights = m.rights[:0]
-	for ; m.told < m.first && len(m.rights) < m.q.BatchRows; m.told++ {
-		if m.seenRight[m.told>>6]>>(uint(m.told)&63)&1 == 0 {
-			m.rights = append(m.rights, uint32(m.told))
-		}
-	}
-	if len(m.rights) == 0 {
-		return nil
-	}
-	return m.pairs.rightOnly(m.window.rows.Columns(), m.rights)
-}
-
-// rest returns the right rows behind the last left one, of Right and Full.
-func (m *Merge) rest() (*vector.Batch, error) {
-	for m.seenRight != nil {
-		if err := m.q.Check(); err != nil {
-			return nil, err
-		}
-		m.first = m.window.keys.Len()
-		out, err := m.load()
-		if out != nil || err != nil {
-			return out, m.q.Explain(err)
-		}
-		if m.last {
-			break
-		}
-	}
-	return nil, nil
+	return m.account.Set(m.window.bytes() + m.spare.bytes())
 }
 
 func (w *window) bytes() int64 { return w.rows.Bytes() + w.keys.Bytes() }

@@ -46,12 +46,11 @@ func inOrder(rows []optest.Row, keys []int, desc bool) {
 	})
 }
 
-// Every kind of join of ordered sides, over one or two keys, up or down, with few and
+// Every kind of merge join of ordered sides, over one or two keys, up or down, with few and
 // with many rows a key on both sides, with and without a residual and NULLs, gives what
-// nested loops give; and the left rows stay in order, but for those of a left join with a
-// residual.
+// nested loops give; and the left rows stay in order.
 func TestMergeMatchesNestedLoops(t *testing.T) {
-	kinds := []physical.JoinKind{physical.Inner, physical.Left, physical.Right, physical.Full, physical.Semi, physical.Anti}
+	kinds := []physical.JoinKind{physical.Inner, physical.Left, physical.Semi}
 	optest.Sizes(t, func(t *testing.T, r *rand.Rand, q *op.Context) {
 		for round := range 12 {
 			left := rowsOf(r, r.IntN(80), 1+r.IntN(40), round%2 == 0)
@@ -66,15 +65,17 @@ func TestMergeMatchesNestedLoops(t *testing.T) {
 				}
 				for _, kind := range kinds {
 					for _, more := range []bool{false, true} {
+						if more && kind == physical.Left {
+							_, err := join.NewMerge(nil, nil, node(kind, keys, more))
+							require.ErrorContains(t, err, "XX000")
+							continue
+						}
 						ts := optest.Types(side...)
 						m := newMerge(t, optest.NewSource(r, ts, left), optest.NewSource(r, ts, right), node(kind, keys, more), order)
 						got, err := optest.Drain(q, m)
 						require.NoError(t, err)
 						want := reference(kind, left, right, keys, more)
 						require.Equal(t, optest.Sorted(want), optest.Sorted(got), "kind %d keys %v residual %v round %d", kind, keys, more, round)
-						if kind == physical.Right || kind == physical.Full || kind == physical.Left && more {
-							continue
-						}
 						ordered := slices.Clone(got)
 						inOrder(ordered, keys, desc)
 						require.Equal(t, vectortest.Text(ordered), vectortest.Text(got), "kind %d keys %v residual %v round %d: order", kind, keys, more, round)
@@ -94,7 +95,7 @@ func TestMergeCancelAndMemory(t *testing.T) {
 	inOrder(left, []int{0}, false)
 	inOrder(right, []int{0}, false)
 	optest.Cancel(t, 64, func() op.Operator {
-		return newMerge(t, optest.NewSource(nil, ts, left), optest.NewSource(nil, ts, right), node(physical.Full, []int{0}, true), physical.MergeAscending)
+		return newMerge(t, optest.NewSource(nil, ts, left), optest.NewSource(nil, ts, right), node(physical.Inner, []int{0}, true), physical.MergeAscending)
 	})
 
 	big := rowsOf(r, 60000, 60000, false)
