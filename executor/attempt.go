@@ -61,7 +61,7 @@ func (a *attempt) try() (op.Operator, error) {
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return op.NewFile(file, true), nil
+	return op.NewFile(file), nil
 }
 
 func (a *attempt) Close() error {

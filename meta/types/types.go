@@ -133,16 +133,6 @@ func (id ID) Subtype() ID {
 	return [...]ID{Int4, Int8, Numeric, Timestamp, Timestamptz, Date}[id-Int4Range]
 }
 
-// Range returns the range type whose bounds have type id, or Invalid if there is none.
-func (id ID) Range() ID {
-	for r := Int4Range; r <= DateRange; r++ {
-		if r.Subtype() == id {
-			return r
-		}
-	}
-	return Invalid
-}
-
 // IsPseudo reports whether no column can have the type.
 func (id ID) IsPseudo() bool {
 	id = id.Elem()

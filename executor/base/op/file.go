@@ -7,15 +7,13 @@ import (
 
 // File is an operator that gives the rows of a finished file.
 type File struct {
-	file  *spool.File
-	owned bool
-	q     *Context
-	rows  *spool.Reader
+	file *spool.File
+	q    *Context
+	rows *spool.Reader
 }
 
-// NewFile returns the operator of f; owned says that Close closes f too. A nil f
-// has no rows.
-func NewFile(f *spool.File, owned bool) *File { return &File{file: f, owned: owned} }
+// NewFile returns the operator of f, which its Close closes too. A nil f has no rows.
+func NewFile(f *spool.File) *File { return &File{file: f} }
 
 // Open begins at the first row.
 func (f *File) Open(q *Context) error {
@@ -34,11 +32,8 @@ func (f *File) Next() (*vector.Batch, error) {
 	return f.rows.Next()
 }
 
-// Close forgets the rows.
+// Close closes the file.
 func (f *File) Close() error {
 	f.rows = nil
-	if f.owned {
-		return f.file.Close()
-	}
-	return nil
+	return f.file.Close()
 }

@@ -74,7 +74,7 @@ func sumOne[T int32 | int64](vals []T, sel []uint16) (sum int64) {
 // The sum may have wrapped around, so the caller must check the magnitude before it uses the sum.
 func sumAndMagnitude(v *vector.Vector, sel []uint16) (sum int64, most uint64) {
 	all := stretch(v.I64, sel)
-	if all == nil || v.Bounded {
+	if all == nil {
 		return sumOne(v.I64, sel), magnitude(v, sel)
 	}
 	var set int64 // the bits that any value has
@@ -115,9 +115,7 @@ func (s *intSum) update(gids []uint32, args []*vector.Vector, sel []uint16) erro
 // magnitude returns a power of two that no |value| in sel exceeds.
 func magnitude(v *vector.Vector, sel []uint16) uint64 {
 	var m uint64
-	if v.Bounded {
-		m = uint64(v.Lo^v.Lo>>63) | uint64(v.Hi^v.Hi>>63)
-	} else if len(sel) == v.Len {
+	if len(sel) == v.Len {
 		m = reach(v.I64[:v.Len])
 	} else {
 		for _, r := range sel {

@@ -60,7 +60,7 @@ func (o *outside) start(q *op.Context, columns []types.Type, keys []sort.Key) er
 		n.Keys = append(n.Keys, physical.SortKey{Expr: expr.Column{Index: k.Column, T: k.T}, Desc: k.Desc, NullsFirst: k.NullsFirst})
 	}
 	var err error
-	if o.sort, err = sort.New(op.NewFile(o.file, true), columns, n); err != nil {
+	if o.sort, err = sort.New(op.NewFile(o.file), columns, n); err != nil {
 		return err
 	}
 	if err := o.sort.Open(q); err != nil {

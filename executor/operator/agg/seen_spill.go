@@ -78,7 +78,7 @@ func (p *pendingRows) drain(give func(*vector.Batch) error) error {
 }
 
 func (p *pendingRows) drainFile(file *spool.File, give func(*vector.Batch) error) (err error) {
-	input, overflow := op.NewFile(file, true), newPendingRows(p.q, p.types, p.keys, p.level+1)
+	input, overflow := op.NewFile(file), newPendingRows(p.q, p.types, p.keys, p.level+1)
 	defer func() { err = errors.Join(err, input.Close(), overflow.parts.Close()) }()
 	if err := input.Open(p.q); err != nil {
 		return err

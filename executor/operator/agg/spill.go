@@ -214,7 +214,7 @@ func (a *Aggregate) nextFile() (*vector.Batch, error) {
 			if file == nil {
 				continue
 			}
-			sub, err := newAggregate(op.NewFile(file, true), a.in, a.node, a.gives, a.level+1)
+			sub, err := newAggregate(op.NewFile(file), a.in, a.node, a.gives, a.level+1)
 			if err != nil {
 				return nil, errors.Join(err, file.Close())
 			}

@@ -27,8 +27,6 @@ type Ticket struct {
 	Kind uint64
 	// IsUnderway says that the session holds locks or a snapshot, so that others may be waiting for it.
 	IsUnderway bool
-	// BeforeWait, unless nil, is called if Admit has to wait.
-	BeforeWait func(context.Context)
 }
 
 // Admit returns when a statement may begin, or with the cause if ctx ends first. It must precede the statement's
@@ -37,9 +35,6 @@ type Ticket struct {
 func (t *Task) Admit(ctx context.Context, ticket Ticket) error {
 	if !t.isShort() || t.running.hasSlot.Load() || t.controller.statements.takeOrQueue(&t.running, ticket) {
 		return nil
-	}
-	if ticket.BeforeWait != nil {
-		ticket.BeforeWait(ctx)
 	}
 	return t.controller.statements.waitForSlot(ctx, &t.running)
 }

@@ -16,10 +16,6 @@ const maxYields, maxGathering = 4, 200 * time.Microsecond
 // Queue forms batches of type T. The zero value is ready to use. It is safe for concurrent use, and
 // holds at most one batch that has not left.
 type Queue[T any] struct {
-	// Overlap is the number of callers from which a batch leaves while one other is on its way. That
-	// suits calls which keep the other node busy. With 0 only full batches overlap.
-	Overlap int
-
 	mu       sync.Mutex
 	next     *batch[T] // takes callers; nil if there are none
 	inFlight int       // batches that have a sender
@@ -75,12 +71,7 @@ func (q *Queue[T]) join(add func(*T) bool) (b *batch[T], isSender bool) {
 		q.next = nil
 		return b, q.claim(b)
 	}
-	return b, q.mayLeave(b) && q.claim(b)
-}
-
-// mayLeave reports whether a batch that is not full may be sent now. The caller holds q.mu.
-func (q *Queue[T]) mayLeave(b *batch[T]) bool {
-	return q.inFlight == 0 || q.inFlight == 1 && q.Overlap > 0 && b.callers >= q.Overlap
+	return b, q.inFlight == 0 && q.claim(b)
 }
 
 // claim makes the caller the sender of b, unless b has one. The caller holds q.mu.
@@ -117,7 +108,7 @@ func (q *Queue[T]) gather(b *batch[T]) {
 func (q *Queue[T]) finish(b *batch[T]) {
 	q.mu.Lock()
 	q.inFlight--
-	if next := q.next; next != nil && !next.hasSender && q.mayLeave(next) {
+	if next := q.next; next != nil && !next.hasSender && q.inFlight == 0 {
 		select {
 		case next.turn <- struct{}{}:
 		default: // it has a token already

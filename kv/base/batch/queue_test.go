@@ -24,8 +24,8 @@ type link struct {
 	returned map[int]error
 }
 
-func newLink(overlap int) *link {
-	return &link{Queue: Queue[[]int]{Overlap: overlap}, answer: make(chan struct{}), returned: map[int]error{}}
+func newLink() *link {
+	return &link{answer: make(chan struct{}), returned: map[int]error{}}
 }
 
 // ask starts one caller after the other.
@@ -59,7 +59,7 @@ func (l *link) endCalls(n int) {
 // Callers that arrive during a call do not get its answer, and share the next call.
 func TestLaterCallersShareTheNextCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLink(0)
+		l := newLink()
 		l.ask(t.Context(), 1, 2, 3, 4)
 		require.Equal(t, [][]int{{1}}, l.sent)
 		l.endCalls(1)
@@ -70,27 +70,27 @@ func TestLaterCallersShareTheNextCall(t *testing.T) {
 	})
 }
 
-// A second batch leaves with Overlap callers, and a third only when it is full.
-func TestOverlap(t *testing.T) {
+// A batch leaves while another is on its way only when it is full.
+func TestFullBatchOverlaps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLink(2)
-		l.ask(t.Context(), 1, 2, 3, 4, 5, 6, 7)
-		require.Equal(t, [][]int{{1}, {2, 3}}, l.sent)
-		l.ask(t.Context(), 8, 9, 10)
-		require.Equal(t, [][]int{{1}, {2, 3}, {4, 5, 6, 7, 8}}, l.sent)
+		l := newLink()
+		l.ask(t.Context(), 1, 2, 3, 4, 5)
+		require.Equal(t, [][]int{{1}}, l.sent)
+		l.ask(t.Context(), 6, 7, 8)
+		require.Equal(t, [][]int{{1}, {2, 3, 4, 5, 6}}, l.sent)
 		l.endCalls(1)
-		require.Len(t, l.sent, 3)
+		require.Len(t, l.sent, 2)
 		l.endCalls(1)
-		require.Equal(t, []int{9, 10}, l.sent[3])
-		l.endCalls(2)
-		require.Len(t, l.returned, 10)
+		require.Equal(t, []int{7, 8}, l.sent[2])
+		l.endCalls(1)
+		require.Len(t, l.returned, 8)
 	})
 }
 
 // A batch whose only caller has given up does not block the queue.
 func TestCallerGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLink(0)
+		l := newLink()
 		impatient, cancel := context.WithCancel(t.Context())
 		l.ask(t.Context(), 1)
 		l.ask(impatient, 2)
@@ -108,7 +108,7 @@ func TestCallerGivesUp(t *testing.T) {
 // Under real concurrency, each caller gets a batch that was sent once and had its request by then.
 func TestEveryRequestIsSent(t *testing.T) {
 	type call struct{ added, sent []int }
-	q := Queue[call]{Overlap: 2}
+	var q Queue[call]
 	var callers sync.WaitGroup
 	for caller := range 16 {
 		callers.Go(func() {

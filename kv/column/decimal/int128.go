@@ -90,15 +90,6 @@ func (a Int128) Int64() (v int64, ok bool) {
 	return int64(a.Lo), a.Hi == int64(a.Lo)>>63
 }
 
-// Float64 returns the float64 nearest to a.
-func (a Int128) Float64() float64 {
-	if v, ok := a.Int64(); ok {
-		return float64(v)
-	}
-	f, _ := new(big.Float).SetInt(a.Big()).Float64()
-	return f
-}
-
 // Big returns a as a new big.Int.
 func (a Int128) Big() *big.Int {
 	u := a.abs()

@@ -105,9 +105,6 @@ func verify(v *Vector, rows Rows) error {
 				return fmt.Errorf("row %d: span %v in an arena of %d", i, s, len(v.Arena))
 			}
 		}
-		if v.Bounded && !null && (v.Kind == Int32 || v.Kind == Int64) && (v.Int(i) < v.Lo || v.Int(i) > v.Hi) {
-			return fmt.Errorf("row %d: %d outside [%d, %d]", i, v.Int(i), v.Lo, v.Hi)
-		}
 		zero := true
 		switch v.Kind {
 		case Bool:

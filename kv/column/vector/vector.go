@@ -138,10 +138,6 @@ type Vector struct {
 	// Nulls has bit i set when row i is NULL; nil means none; bits at and past
 	// Len are zero. A Const vector uses bit 0 only.
 	Nulls []uint64
-
-	// Lo and Hi bound all values of an integer kind when Bounded.
-	Bounded bool
-	Lo, Hi  int64
 }
 
 // Values returns the flat fixed-width values as []T; it panics when T does not

@@ -29,7 +29,6 @@ const (
 	methodUnlockKeys   = "group.unlock-keys"
 	methodConfirm      = "group.confirm"
 	methodOpenShards   = "group.open-shards"
-	methodBarrier      = "group.barrier"
 	methodTableBarrier = "group.table-barrier"
 	methodLastCommit   = "group.last-commit"
 )
@@ -302,17 +301,7 @@ func (g *Group) OpenShards(ctx context.Context, shards []replica.ShardOpen, rev 
 	}, nil)
 }
 
-// ReadBarrier returns when the leader has applied every commit at or below ts.
-func (g *Group) ReadBarrier(ctx context.Context, ts schema.Timestamp) error {
-	if local := g.Local(); local != nil {
-		if err := local.ReadBarrier(ctx, ts); !g.Moved(err) {
-			return err
-		}
-	}
-	return g.Call(ctx, Reading(methodBarrier), func(w *wire.Writer) { w.Uint(uint64(ts)) }, nil)
-}
-
-// TableBarrier is ReadBarrier for one storage.
+// TableBarrier returns when the leader has applied every commit to a storage at or below ts.
 func (g *Group) TableBarrier(ctx context.Context, ts schema.Timestamp, storage schema.TableID) error {
 	if local := g.Local(); local != nil {
 		if _, err := local.TableBarrier(ctx, ts, storage); !g.Moved(err) {

@@ -34,7 +34,6 @@ func (r *Router) serve() {
 		r.Handle(once(methodUnlockKeys), serveUnlockKeys),
 		r.Handle(Reading(methodConfirm), serveConfirm),
 		r.Handle(repeatable(methodOpenShards), serveOpenShards),
-		r.Handle(Reading(methodBarrier), serveBarrier),
 		r.Handle(Reading(methodTableBarrier), serveTableBarrier),
 		r.Handle(repeatable(methodMark), serveMark),
 		r.Handle(Reading(methodLastCommit), serveLastCommit),
@@ -196,14 +195,6 @@ func serveOpenShards(ctx context.Context, g *replica.Group, in *wire.Reader, _ *
 		return err
 	}
 	return g.OpenShards(ctx, shards, rev)
-}
-
-func serveBarrier(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wire.Writer) error {
-	ts := ReadTimestamp(in)
-	if err := in.Done(); err != nil {
-		return err
-	}
-	return g.ReadBarrier(ctx, ts)
 }
 
 func serveTableBarrier(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wire.Writer) error {

@@ -31,8 +31,6 @@ import (
 
 // ServerOptions tunes a Server.
 type ServerOptions struct {
-	// Register adds services of other packages. Default: none.
-	Register func(grpc.ServiceRegistrar)
 	// Mux has the handlers of calls from other nodes. Default: none.
 	Mux *wire.Mux
 	// Direct accepts the connections of PeersOptions.DialDirect. It must admit only nodes of the
@@ -76,9 +74,6 @@ func Serve(l net.Listener, o ServerOptions) *Server {
 	s.health.SetServingStatus("", healthpb.HealthCheckResponse_NOT_SERVING)
 	healthpb.RegisterHealthServer(s.grpc, s.health)
 	s.grpc.RegisterService(&raftService, s)
-	if o.Register != nil {
-		o.Register(s.grpc)
-	}
 	s.mux.Handle(methodWitness, s.serveWitness)
 	ctx, stop := context.WithCancel(context.Background())
 	if s.stop = stop; o.Direct != nil {

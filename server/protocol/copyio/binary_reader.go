@@ -130,7 +130,7 @@ func (r *Reader) binaryRow(row int) (ok bool, err error) {
 			c.putNull(row)
 		default:
 			if err := r.putBinary(c, row, b); err != nil {
-				return false, r.inColumn(err, c, nil, false)
+				return false, r.inColumn(err, c, nil)
 			}
 		}
 	}
@@ -157,23 +157,23 @@ func (r *Reader) binaryField(c *column) (b []byte, null bool, err error) {
 		return nil, false, err
 	}
 	if !ok {
-		return nil, false, r.inColumn(badFormat("unexpected EOF in COPY data"), c, nil, false)
+		return nil, false, r.inColumn(badFormat("unexpected EOF in COPY data"), c, nil)
 	}
 	size := int32(binary.BigEndian.Uint32(r.take(4)))
 	switch {
 	case size == -1:
 		return nil, true, nil
 	case size < 0:
-		return nil, false, r.inColumn(badFormat("invalid field size"), c, nil, false)
+		return nil, false, r.inColumn(badFormat("invalid field size"), c, nil)
 	case size > maxLine:
 		return nil, false, r.inColumn(sqlerr.New(sqlerr.ProgramLimitExceeded,
-			"field of COPY data is longer than %d bytes", maxLine), c, nil, false)
+			"field of COPY data is longer than %d bytes", maxLine), c, nil)
 	}
 	if ok, err = r.need(int(size)); err != nil {
 		return nil, false, err
 	}
 	if !ok {
-		return nil, false, r.inColumn(badFormat("unexpected EOF in COPY data"), c, nil, false)
+		return nil, false, r.inColumn(badFormat("unexpected EOF in COPY data"), c, nil)
 	}
 	return r.take(int(size)), false, nil
 }

@@ -29,16 +29,13 @@ func badFormat(format string, args ...any) *sqlerr.Error {
 }
 
 // inColumn adds where a value stands to the error of reading it.
-func (r *Reader) inColumn(err error, c *column, text []byte, null bool) error {
+func (r *Reader) inColumn(err error, c *column, text []byte) error {
 	var e *sqlerr.Error
 	if !errors.As(err, &e) {
 		return err
 	}
-	switch {
-	case r.options.Binary():
+	if r.options.Binary() {
 		return e.WithContext("COPY %s, line %d, column %s", r.table, r.line, c.name)
-	case null:
-		return e.WithContext("COPY %s, line %d, column %s: null input", r.table, r.line, c.name)
 	}
 	return e.WithContext(`COPY %s, line %d, column %s: "%s"`, r.table, r.line, c.name, shown(text))
 }

@@ -498,7 +498,7 @@ func (r *Reader) putLine(row int, line []byte) error {
 				return r.skipRow(c, text)
 			}
 			r.layout.badValue, r.layout.badColumn = text, c
-			return r.inColumn(err, c, text, false)
+			return r.inColumn(err, c, text)
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ func (p *parser) skipOption(o ast.Option) error {
 func (r *Reader) skipRow(c *column, value []byte) error {
 	if r.skipped++; r.options.RejectLimit > 0 && r.skipped > r.options.RejectLimit {
 		err := sqlerr.New(sqlerr.InvalidTextRepresentation, "skipped more than REJECT_LIMIT (%d) rows due to data type incompatibility", r.options.RejectLimit)
-		return r.inColumn(err, c, value, false)
+		return r.inColumn(err, c, value)
 	}
 	if r.options.Verbosity == "verbose" && len(r.skipNotices) < maxSkipNotices {
 		r.skipNotices = append(r.skipNotices, notice(`skipping row due to data type incompatibility at line %d for column "%s": "%.100s"`, r.line, c.name, value))

@@ -16,7 +16,6 @@ type CreateIndex struct {
 	NullsNotDistinct bool
 	Options          []Option // of WITH
 	Where            Expr
-	WhereText        string // source text of Where
 	Source           string
 }
 

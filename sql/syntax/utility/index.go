@@ -65,9 +65,7 @@ func (p *parser) createIndex(c *ast.CreateIndex) ast.Stmt {
 		p.tablespace()
 	}
 	if p.AcceptWord(lex.KwWhere) {
-		from := p.Pos()
 		c.Where = p.expr()
-		c.WhereText = p.source(from)
 	}
 	c.Source = p.source(c.Pos)
 	return c

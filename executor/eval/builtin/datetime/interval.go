@@ -49,10 +49,10 @@ func roundMicros(f float64) float64 { return math.RoundToEven(f*1e6) / 1e6 }
 
 // scaleInterval is interval_mul and interval_div: what is left of a month goes
 // to days, of a day to the time.
-func scaleInterval(a vector.Interval, scale func(f float64) float64, checked bool) (vector.Interval, error) {
+func scaleInterval(a vector.Interval, scale func(f float64) float64) (vector.Interval, error) {
 	var r vector.Interval
 	months, days := scale(float64(a.Months)), scale(float64(a.Days))
-	if checked && (!fitsInt32(months) || !fitsInt32(days)) {
+	if !fitsInt32(months) || !fitsInt32(days) {
 		return r, intervalOutOfRange()
 	}
 	r.Months, r.Days = int32(months), int32(days)
@@ -76,14 +76,14 @@ func scaleInterval(a vector.Interval, scale func(f float64) float64, checked boo
 func fitsInt32(f float64) bool { return f >= math.MinInt32 && f < math.MaxInt32+1 }
 
 func mulInterval(a vector.Interval, by float64) (vector.Interval, error) {
-	return scaleInterval(a, func(f float64) float64 { return float64(f * by) }, true)
+	return scaleInterval(a, func(f float64) float64 { return float64(f * by) })
 }
 
 func divInterval(a vector.Interval, by float64) (vector.Interval, error) {
 	if by == 0 {
 		return a, kernel.DivisionByZero()
 	}
-	return scaleInterval(a, func(f float64) float64 { return f / by }, true)
+	return scaleInterval(a, func(f float64) float64 { return f / by })
 }
 
 func justifyHours(a vector.Interval) (vector.Interval, error) {
