@@ -175,12 +175,7 @@ func sameOrdinals(a, b []int) bool {
 	if len(a) != len(b) {
 		return false
 	}
-	for _, o := range a {
-		if !slices.Contains(b, o) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(a, func(o int) bool { return !slices.Contains(b, o) })
 }
 
 // onConflictNothing drops the rows of n that collide.

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -242,12 +243,7 @@ func needsClock(text string, t types.ID) bool {
 		return true // the offset of a zone is that of today
 	}
 	s := strings.ToLower(text)
-	for _, w := range []string{"now", "today", "tomorrow", "yesterday"} {
-		if strings.Contains(s, w) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]string{"now", "today", "tomorrow", "yesterday"}, func(w string) bool { return strings.Contains(s, w) })
 }
 
 // NumberAs converts a numeric constant to another number type, where the cast

@@ -367,12 +367,7 @@ func postpone(n logical.Node, p *logical.Project, late func(output int) bool, ca
 
 // sorted reports whether a column is a sort key already.
 func sorted(keys []physical.SortKey, id int) bool {
-	for _, k := range keys {
-		if k.Expr.(expr.Column).Index == id {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(keys, func(k physical.SortKey) bool { return k.Expr.(expr.Column).Index == id })
 }
 
 // sortable makes an untyped output that ORDER BY names text.
@@ -634,19 +629,11 @@ func (b *Binder) distinctOn(s *ast.Select, sc *scope, targets *[]target, order *
 		}
 		on = append(on, i)
 	}
-	in := func(list []int, i int) bool {
-		for _, k := range list {
-			if k == i {
-				return true
-			}
-		}
-		return false
-	}
 	var lead []int
 	skipped := false
 	for _, o := range *order {
-		if in(on, o.target) {
-			if skipped && !in(lead, o.target) {
+		if slices.Contains(on, o.target) {
+			if skipped && !slices.Contains(lead, o.target) {
 				return nil, sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").At(o.pos)
 			}
 			lead = append(lead, o.target)
@@ -656,7 +643,7 @@ func (b *Binder) distinctOn(s *ast.Select, sc *scope, targets *[]target, order *
 	}
 	if skipped {
 		for k, i := range on {
-			if !in(lead, i) {
+			if !slices.Contains(lead, i) {
 				return nil, sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").At(loc(s.DistinctOn[k]))
 			}
 		}

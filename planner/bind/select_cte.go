@@ -154,12 +154,7 @@ func readsWork(n logical.Node, inside []int) bool {
 		}
 		return true
 	}
-	for _, in := range n.Inputs() {
-		if readsWork(in, inside) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return readsWork(in, inside) })
 }
 
 // modifyingCTE binds a data-modifying statement in WITH; its columns are those of

@@ -120,12 +120,7 @@ func argumentsOf(calls []logical.SetCall) (args []expr.Expr) {
 func ReadsAny(e expr.Expr, cols []logical.Col) bool {
 	set := logical.Set{}
 	set.AddExpr(e)
-	for _, c := range cols {
-		if set.Has(c.ID) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(cols, func(c logical.Col) bool { return set.Has(c.ID) })
 }
 
 // groupCheck replaces grouping expressions by the columns of the Aggregate node

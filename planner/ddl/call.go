@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -142,10 +143,8 @@ func (c *Call) option(name string) *option {
 		return nil
 	}
 	id := c.Arg(name).T.ID
-	return &option{text: c.Text(name), num: isInteger(id) || id == types.Numeric || id == types.Float4 || id == types.Float8, pos: -1}
+	return &option{text: c.Text(name), num: logical.IsInteger(id) || id == types.Numeric || id == types.Float4 || id == types.Float8, pos: -1}
 }
-
-func isInteger(id types.ID) bool { return id == types.Int2 || id == types.Int4 || id == types.Int8 }
 
 // answer returns the statement that makes the change and returns row. A void function passes no row.
 func (c *Call) answer(change *bound.Change, row ...vector.Datum) *bound.Statement {

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
@@ -166,7 +167,7 @@ var (
 // checkChunkInterval checks that a column can be a range dimension with the interval, which may be nil.
 func checkChunkInterval(col schema.Column, interval *option) error {
 	id := col.Type.ID
-	if !isInteger(id) && id != types.Date && id != types.Timestamp && id != types.Timestamptz {
+	if !logical.IsInteger(id) && id != types.Date && id != types.Timestamp && id != types.Timestamptz {
 		return sqlerr.New(sqlerr.WrongObjectType, "invalid type for dimension \"%s\"", col.Name).
 			WithHint("Use an integer, timestamp, or date type.")
 	}
@@ -174,7 +175,7 @@ func checkChunkInterval(col schema.Column, interval *option) error {
 		return nil
 	}
 	limit := int64(math.MaxInt64)
-	if isInteger(id) {
+	if logical.IsInteger(id) {
 		limit = integerLimits[id]
 	}
 	if n, err := strconv.ParseInt(interval.text, 10, 64); err != nil || n < 1 || n > limit {

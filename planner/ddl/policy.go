@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -326,7 +327,7 @@ func (b *binder) ageArgument(c *Call, t *schema.Table, param string) (a age, ok 
 		iv := storedInterval(arg.Value)
 		return age{policy.IntervalText(iv), nominalLength(iv)}, true, nil
 	}
-	return age{arg.Value.I, float64(arg.Value.I)}, isInteger(arg.T.ID) && t.TimeUnit != 0, nil
+	return age{arg.Value.I, float64(arg.Value.I)}, logical.IsInteger(arg.T.ID) && t.TimeUnit != 0, nil
 }
 
 func storedInterval(d vector.Datum) schema.Interval {

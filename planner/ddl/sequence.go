@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -263,12 +264,7 @@ func (b *binder) ownSequence(c *bound.Change, t *schema.Table, i int, options []
 		if b.relationExists(t.Namespace, n) {
 			return true
 		}
-		for _, o := range c.Plan.Change.Objects {
-			if o.Name == n && o.Namespace == t.Namespace {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(c.Plan.Change.Objects, func(o *schema.Object) bool { return o.Name == n && o.Namespace == t.Namespace })
 	})
 	o := &schema.Object{Kind: schema.SequenceObject, Namespace: t.Namespace, Name: name, Owner: t.Owner, ACL: acl.Default(b.Resolver, "SEQUENCES", t.Owner, t.Namespace), Sequence: &schema.Sequence{
 		OwnerTable: schema.ObjectID(t.ID), OwnerColumn: col.ID, Identity: identity, IsUnlogged: t.Feed.IsUnlogged,

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
@@ -65,7 +66,7 @@ func newTimeFunction(t *schema.Table, column int, o *schema.Object) *TimeFunctio
 	n := t.Clone()
 	n.Time, n.Columns[column].Type, n.PartitionBy = column, o.Function.Result, nil
 	n.TimeUnit, n.UnitUnknown, n.Origin = 0, false, -vector.EpochUnixMicro
-	if isInteger(o.Function.Result.ID) {
+	if logical.IsInteger(o.Function.Result.ID) {
 		n.TimeUnit, n.UnitUnknown, n.Origin = 1, true, 0
 	}
 	if checkChunkInterval(n.Columns[column], nil) != nil {

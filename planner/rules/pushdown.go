@@ -251,12 +251,7 @@ func simplifyBelow(n logical.Node, conds []expr.Expr) logical.Node {
 // the rows that it fills with NULLs.
 func simplify(kind physical.JoinKind, conds []expr.Expr, left, right logical.Set) physical.JoinKind {
 	rejects := func(side logical.Set) bool {
-		for _, c := range conds {
-			if rejectsNull(c, side) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(conds, func(c expr.Expr) bool { return rejectsNull(c, side) })
 	}
 	if kind == physical.Full && rejects(left) {
 		kind = physical.Left

@@ -1,5 +1,7 @@
 package function
 
+import "slices"
+
 // windowFunctions: owner of their computation is executor/operator/window.
 const windowFunctions = `
 row_number() int8
@@ -21,10 +23,5 @@ nth_value(anyelement,int4) anyelement
 
 // Has reports whether some signature of this name is of kind k.
 func Has(name string, k Kind) bool {
-	for _, s := range signatures().byName[name] {
-		if s.Kind == k {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(signatures().byName[name], func(s *Signature) bool { return s.Kind == k })
 }

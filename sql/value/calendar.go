@@ -8,7 +8,7 @@ func JulianDay(day int64) int64 { return day + epochJulian }
 // Weekday returns the day of the week, from 0 for Sunday to 6 for Saturday.
 func Weekday(day int64) int64 {
 	day += 6 // 2000-01-01 was a Saturday
-	return day - floorDiv(day, 7)*7
+	return day - FloorDiv(day, 7)*7
 }
 
 // ISOWeekday returns the day of the week, from 1 for Monday to 7 for Sunday.

@@ -33,7 +33,7 @@ func Civil(days int64) (year int64, month, day int) {
 	// The count runs over 400-year eras from 0000-03-01, so that leap days end
 	// years (Hinnant, "chrono-compatible low-level date algorithms").
 	z := days + 730425
-	era := floorDiv(z, 146097)
+	era := FloorDiv(z, 146097)
 	doe := z - era*146097
 	yoe := (doe - doe/1460 + doe/36524 - doe/146096) / 365
 	doy := doe - (365*yoe + yoe/4 - yoe/100)
@@ -52,13 +52,13 @@ func Civil(days int64) (year int64, month, day int) {
 // month and day may lie outside their usual ranges.
 func Days(year int64, month, day int) int64 {
 	m := int64(month) - 1
-	year += floorDiv(m, 12)
-	m -= floorDiv(m, 12) * 12 // 0..11
+	year += FloorDiv(m, 12)
+	m -= FloorDiv(m, 12) * 12 // 0..11
 	if m < 2 {
 		year--
 		m += 12
 	}
-	era := floorDiv(year, 400)
+	era := FloorDiv(year, 400)
 	yoe := year - era*400
 	doy := (153*(m-2) + 2) / 5
 	return era*146097 + yoe*365 + yoe/4 - yoe/100 + doy + int64(day) - 1 - 730425
@@ -81,7 +81,8 @@ func MonthDays(year int64, month int) int {
 	return 31
 }
 
-func floorDiv(a, b int64) int64 {
+// FloorDiv returns a / b rounded down. b must be positive.
+func FloorDiv(a, b int64) int64 {
 	q := a / b
 	if a%b < 0 {
 		q--

@@ -79,7 +79,7 @@ func appendStyledTimestamp(dst []byte, us int64, zone *time.Location, s *Setting
 	name := ""
 	if zone != nil {
 		var off int
-		name, off = time.Unix(floorDiv(us, Second)+epochSeconds, 0).In(zone).Zone()
+		name, off = time.Unix(FloorDiv(us, Second)+epochSeconds, 0).In(zone).Zone()
 		us += int64(off) * Second
 	}
 	day, clock := SplitTimestamp(us)

@@ -79,7 +79,7 @@ func (w *TimestampWriter) Append(dst []byte, us int64) []byte {
 		return append(dst, "-infinity"...)
 	}
 	if w.zone.loc != nil {
-		off := w.zone.Offset(floorDiv(us, Second) + epochSeconds)
+		off := w.zone.Offset(FloorDiv(us, Second) + epochSeconds)
 		if w.tailLen == 0 || off != w.tailOf {
 			w.tailLen = int8(len(appendOffset(w.tail[:0], int(off))))
 			w.tailOf = off

@@ -159,7 +159,7 @@ func (m *ZoneMemo) load(unix int64) {
 // SameOffset returns a range [from, to) of timestamptz values around the finite us in which the
 // offset does not change. It may or may not change at the ends.
 func (m *ZoneMemo) SameOffset(us int64) (from, to int64) {
-	m.Offset(floorDiv(us, Second) + epochSeconds)
+	m.Offset(FloorDiv(us, Second) + epochSeconds)
 	from, to = math.MinInt64, math.MaxInt64
 	if m.from != minUnix {
 		from = (m.from - epochSeconds) * Second
@@ -176,7 +176,7 @@ func (m *ZoneMemo) ToLocal(us int64) int64 {
 	if isInfinite(us) {
 		return us
 	}
-	return us + m.Offset(floorDiv(us, Second)+epochSeconds)*Second
+	return us + m.Offset(FloorDiv(us, Second)+epochSeconds)*Second
 }
 
 // ToUTC returns the timestamptz of a wall clock; infinities stay. Where the clock
@@ -186,7 +186,7 @@ func (m *ZoneMemo) ToUTC(us int64) int64 {
 	if isInfinite(us) {
 		return us
 	}
-	local := floorDiv(us, Second) + epochSeconds
+	local := FloorDiv(us, Second) + epochSeconds
 	// Two days from either end of the stretch no other offset can apply.
 	if m.to != 0 && local-secondsPerDay*2 >= m.from && local < m.to-secondsPerDay*2 {
 		return us - m.off*Second

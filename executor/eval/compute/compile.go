@@ -508,12 +508,7 @@ func (c *compiler) fit(v *val, t types.Type, where string) (*val, error) {
 
 // everywhere reports whether the values are computed for all rows.
 func (c *compiler) everywhere(args []*val) bool {
-	for _, a := range args {
-		if a.from != nil && a.from.set != 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(args, func(a *val) bool { return a.from != nil && a.from.set != 0 })
 }
 
 // convert applies a conversion to a value whose kind is not there yet.

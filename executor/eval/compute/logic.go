@@ -1,6 +1,8 @@
 package compute
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/eval/builtin"
 	"github.com/dejaq/fasti/executor/eval/builtin/compare"
 	"github.com/dejaq/fasti/executor/eval/kernel"
@@ -33,12 +35,7 @@ func free(e expr.Expr) bool {
 			return false
 		}
 	}
-	for _, x := range expr.Children(e) {
-		if !free(x) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(expr.Children(e), func(x expr.Expr) bool { return !free(x) })
 }
 
 // freeFirst returns the operands with the free ones in front, and how many these are.

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/executor/base/hash"
+	"github.com/dejaq/fasti/executor/eval/builtin/compare"
 	"github.com/dejaq/fasti/kv/base/unicode15"
 	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/keys"
@@ -163,7 +164,7 @@ func comparerOf(t types.Type) comparer {
 	case vector.Int64:
 		return func(v *vector.Vector, r uint16, c *cells, g uint32) int { return cmp.Compare(v.I64[r], c.ints[g]) }
 	case vector.Float64:
-		return func(v *vector.Vector, r uint16, c *cells, g uint32) int { return compareFloats(v.F64[r], c.fs[g]) }
+		return func(v *vector.Vector, r uint16, c *cells, g uint32) int { return compare.FloatOrder(v.F64[r], c.fs[g]) }
 	case vector.Word128:
 		if t.ID == types.Interval {
 			return func(v *vector.Vector, r uint16, c *cells, g uint32) int {
@@ -211,21 +212,4 @@ func mustDecode(enc []byte) decimal.Decimal {
 		panic(err)
 	}
 	return d
-}
-
-// compareFloats has NaN equal to itself and above all.
-func compareFloats(a, b float64) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	case a == b:
-		return 0
-	case a == a:
-		return -1
-	case b == b:
-		return 1
-	}
-	return 0
 }

@@ -3,6 +3,7 @@ package agg
 import (
 	"container/heap"
 
+	"github.com/dejaq/fasti/executor/eval/builtin/compare"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 )
@@ -35,7 +36,7 @@ func (h *floatHeap) precedes(a, b float64) bool {
 	if h.isReversed {
 		a, b = b, a
 	}
-	return compareFloats(a, b) < 0
+	return compare.FloatOrder(a, b) < 0
 }
 
 // exchange returns the first of x and the heap's values, and keeps the others.

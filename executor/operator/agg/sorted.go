@@ -1,6 +1,8 @@
 package agg
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/operator/sort"
 	"github.com/dejaq/fasti/kv/base/invariants"
@@ -28,12 +30,7 @@ func inputs(g physical.Agg) []expr.Expr {
 
 // at returns the place of e in list, -1 for none.
 func at(list []expr.Expr, e expr.Expr) int {
-	for i, x := range list {
-		if expr.Equal(x, e) {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(list, func(x expr.Expr) bool { return expr.Equal(x, e) })
 }
 
 // sorted is the state of a call whose rows have an order: they are kept, and

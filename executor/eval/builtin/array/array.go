@@ -99,21 +99,7 @@ func arrayOrder(elem types.Type) func(a, b *nested.Array) int {
 func bindCompareArrays(op compare.Op) func(kernel.Site) kernel.Func {
 	return func(s kernel.Site) kernel.Func {
 		order := arrayOrder(s.Args[0].Elem())
-		return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
-			for _, r := range rows.Selection() {
-				i := int(r)
-				a, err := kernel.ArrayAt(args[0], i)
-				if err != nil {
-					return err
-				}
-				b, err := kernel.ArrayAt(args[1], i)
-				if err != nil {
-					return err
-				}
-				kernel.SetBit(out, i, op.Holds(order(&a, &b)))
-			}
-			return nil
-		}
+		return overPairs(func(_ *kernel.Env, a, b *nested.Array) (bool, error) { return op.Holds(order(a, b)), nil })
 	}
 }
 

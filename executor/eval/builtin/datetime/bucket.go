@@ -63,7 +63,7 @@ func (b bucketWidth) find(us, origin int64) (lo, hi int64, ok bool) {
 		if !ok1 || !ok2 {
 			return 0, 0, false
 		}
-		k := floorDiv(from-start, b.months)*b.months + start
+		k := value.FloorDiv(from-start, b.months)*b.months + start
 		lo, hi = monthStart(k), monthStart(k+b.months)
 		return lo, hi, lo >= value.MinTimestamp
 	}
@@ -72,7 +72,7 @@ func (b bucketWidth) find(us, origin int64) (lo, hi int64, ok bool) {
 	if (us^shift)&(us^rest) < 0 {
 		return 0, 0, false
 	}
-	lo = floorDiv(rest, b.micros)*b.micros + shift
+	lo = value.FloorDiv(rest, b.micros)*b.micros + shift
 	hi = lo + b.micros
 	if hi < lo {
 		hi = math.MaxInt64
@@ -89,7 +89,7 @@ func monthOf(us int64) (int64, bool) {
 
 // monthStart is the first instant of a month, at most the end of time.
 func monthStart(k int64) int64 {
-	day := value.Days(floorDiv(k, 12), int(mod(k, 12))+1, 1)
+	day := value.Days(value.FloorDiv(k, 12), int(mod(k, 12))+1, 1)
 	if day >= value.EndTimestamp/value.Day {
 		return math.MaxInt64
 	}
@@ -397,7 +397,7 @@ func bucketInt[T kernel.Integer](low, high int64) kernel.Func {
 			if (v^shift)&(v^rest) < 0 || rest < low || rest > high {
 				return integerBucketOutOfRange()
 			}
-			start := floorDiv(rest, width) * width
+			start := value.FloorDiv(rest, width) * width
 			sum := start + shift
 			if start > rest || start < low || sum < low || sum > high {
 				return integerBucketOutOfRange()
@@ -437,7 +437,7 @@ func dateBin(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vect
 		if (us^origin)&(us^diff) < 0 {
 			return intervalOutOfRange()
 		}
-		lo := origin + floorDiv(diff, stride)*stride
+		lo := origin + value.FloorDiv(diff, stride)*stride
 		if !inRange(lo) || lo > us {
 			return timestampOutOfRange()
 		}

@@ -117,7 +117,7 @@ func dayField(u timeUnit, day int64) (n int64, ok bool) {
 	return 0, false
 }
 
-func mod(a, b int64) int64 { return a - floorDiv(a, b)*b }
+func mod(a, b int64) int64 { return a - value.FloorDiv(a, b)*b }
 
 // noYearZero counts 1 BC as -1.
 func noYearZero(y int64) int64 {

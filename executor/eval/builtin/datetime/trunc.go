@@ -119,14 +119,6 @@ func unitError(name []byte, t types.ID, known bool) *sqlerr.Error {
 	return sqlerr.New(sqlerr.FeatureNotSupported, `unit "%s" not supported for type %s`, s, types.Of(t))
 }
 
-func floorDiv(a, b int64) int64 {
-	q := a / b
-	if a%b < 0 {
-		q--
-	}
-	return q
-}
-
 // truncLength holds the length in µs of units that divide the time line evenly.
 var truncLength = [...]int64{
 	unitMicrosecond: 1, unitMillisecond: 1000, unitSecond: value.Second, unitMinute: value.Minute,
@@ -145,7 +137,7 @@ func truncUnit(u timeUnit, us int64) (lo, hi int64) {
 		if u == unitWeek {
 			from = monday
 		}
-		lo = floorDiv(us-from, w)*w + from
+		lo = value.FloorDiv(us-from, w)*w + from
 		return lo, lo + w
 	}
 	day, _ := value.SplitTimestamp(us)
