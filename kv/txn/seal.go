@@ -15,7 +15,7 @@ import (
 func (db *DB) startSealer() {
 	o := &db.opts
 	db.Leaders.Sealer = seal.Start(sealCoordinator{db}, seal.Options{
-		Data: o.Data, Logger: o.Logger, Quiet: o.SealQuiet, PackRows: o.packRows, SegmentRows: o.SealRows,
+		Data: o.Data, Quiet: o.SealQuiet, PackRows: o.packRows, SegmentRows: o.SealRows,
 		AddRows: o.sealAdded, GroupRows: o.groupRows, CompactRows: o.freedRows,
 		HotWrites: o.hotWrites, Heads: db.local.Columns.Heads, Background: db.Background(), IsTracked: db.isTracked,
 		NewestTimestamp: db.readers.last,

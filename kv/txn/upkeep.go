@@ -26,7 +26,7 @@ func (db *DB) initUpkeep() {
 	}
 	db.Shards = cleanup.NewShards(upkeepCoordinator{db}, cleanup.ShardsOptions{Leaders: &db.Leaders, Cluster: o.Cluster, Former: o.Former})
 	db.Retention = cleanup.NewSlices(cleanup.SlicesOptions{
-		Shards: db.Shards, Now: db.Now, Lock: db.lockForDrop, IsIndexing: db.Builds.Has, Derive: o.Derive, Halted: db.halted,
+		Shards: db.Shards, Now: db.Now, Lock: db.lockForDrop, IsIndexing: db.Builds.Has, Derive: o.Derive,
 		Begin: func() cleanup.Reader { return trimReader{db.Begin(RepeatableRead)} },
 	})
 	db.Garbage = cleanup.NewCollector(cleanup.CollectorOptions{

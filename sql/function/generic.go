@@ -23,7 +23,6 @@ func consistent(args []types.ID, in []types.Type) bool {
 type generic struct {
 	elem, array types.Type // of the anyelement family; Invalid while unknown
 	span        types.Type // what anyrange stands for, which belongs to that family
-	unknown     bool       // an argument of it has no type
 	nonarray    bool
 	enum        bool
 
@@ -42,7 +41,6 @@ func (g *generic) match(a types.ID, t types.Type) error {
 		g.enum = g.enum || a == types.Anyenum
 		switch {
 		case untyped:
-			g.unknown = true
 		case g.elem.ID == types.Invalid:
 			g.elem = t
 		case g.elem != t:
@@ -51,7 +49,6 @@ func (g *generic) match(a types.ID, t types.Type) error {
 	case types.Anyarray:
 		switch {
 		case untyped:
-			g.unknown = true
 		case !t.ID.IsArray():
 			return sqlerr.New(sqlerr.DatatypeMismatch, "argument declared %s is not an array but type %s", "anyarray", t)
 		case g.array.ID == types.Invalid:
@@ -62,7 +59,6 @@ func (g *generic) match(a types.ID, t types.Type) error {
 	case types.Anyrange:
 		switch {
 		case untyped:
-			g.unknown = true
 		case !t.ID.IsRange():
 			return sqlerr.New(sqlerr.DatatypeMismatch, "argument declared %s is not a range type but type %s", "anyrange", t)
 		case g.span.ID == types.Invalid:

@@ -132,7 +132,6 @@ type val struct {
 	konst *vector.Datum // a constant
 	id    int           // names it in keys, from 1 on; 0 until one asks
 	reg   int           // register, set by allocate; of columns and constants at once
-	fixed bool          // reg never changes hands: columns, constants
 	last  int           // the last step that reads the register
 	from  *cstep
 }
@@ -264,7 +263,7 @@ func (c *compiler) constant(d vector.Datum, t types.Type) *val {
 	if v, ok := c.root.known[key].(*val); ok {
 		return v
 	}
-	v := &val{typ: t, kind: vector.KindOf(t), konst: &d, reg: c.regs, fixed: true}
+	v := &val{typ: t, kind: vector.KindOf(t), konst: &d, reg: c.regs}
 	c.regs++
 	c.consts = append(c.consts, v)
 	c.root.known[key] = v
@@ -283,7 +282,7 @@ func (c *compiler) compile(e expr.Expr, s *scope) (*val, error) {
 		}
 		if c.cols[e.Index] == nil {
 			t := c.in[e.Index]
-			c.cols[e.Index] = &val{typ: t, kind: vector.KindOf(t), reg: e.Index, fixed: true}
+			c.cols[e.Index] = &val{typ: t, kind: vector.KindOf(t), reg: e.Index}
 		}
 		return c.cols[e.Index], nil
 	case expr.Const:

@@ -41,7 +41,6 @@ type sorted struct {
 	q        *op.Context
 	grown    func() error // Aggregate's
 	account  *op.Account  // of what sorting takes
-	call     physical.Agg
 	ts       []types.Type // of the arguments
 	newInner func(*op.Context) (_ state, strict bool, _ error)
 	inner    state      // of an ordinary aggregate
@@ -84,7 +83,7 @@ const sortBytes = 36
 
 // newSorted returns the state of g. Unless that is an ordered-set aggregate, newInner makes the states for its sorted rows.
 func newSorted(g physical.Agg, ts []types.Type, newInner func(*op.Context) (state, bool, error)) (s *sorted, strict bool, err error) {
-	s = &sorted{call: g, newInner: newInner, ts: ts, flag: -1, gids: vector.Vector{Kind: vector.Int32}, flags: vector.Vector{Kind: vector.Int32}}
+	s = &sorted{newInner: newInner, ts: ts, flag: -1, gids: vector.Vector{Kind: vector.Int32}, flags: vector.Vector{Kind: vector.Int32}}
 	sig := function.ByID(g.Func)
 	if sig != nil && sig.Kind == function.OrderedSet {
 		strict = sig.Strict

@@ -10,7 +10,6 @@ import (
 type Single struct {
 	input op.Operator
 	kept  *vector.Builder
-	q     *op.Context
 	done  bool
 }
 
@@ -21,7 +20,7 @@ func NewSingle(input op.Operator, kinds []vector.Kind) *Single {
 
 // Open opens the input.
 func (s *Single) Open(q *op.Context) error {
-	s.q, s.done = q, false
+	s.done = false
 	s.kept.Reset()
 	return s.input.Open(q)
 }

@@ -2,7 +2,6 @@ package seal_test
 
 import (
 	"context"
-	"log/slog"
 	"math"
 	"slices"
 	"testing"
@@ -57,7 +56,7 @@ func newEnv(t *testing.T, change func(*schema.Table)) *env {
 	n := txntest.Start(t, cache)
 	e := &env{t: t, data: n.Data, cluster: n.Cluster, group: n.Group, db: n.DB, table: n.Table(change), horizon: math.MaxInt64}
 	e.sealer = seal.Start(e, seal.Options{
-		Data: e.data, Logger: slog.New(slog.DiscardHandler), Quiet: -1,
+		Data: e.data, Quiet: -1,
 		PackRows: 16, HotWrites: 2048, SegmentRows: sliceRows, AddRows: 1, GroupRows: segment.GroupRows,
 	})
 	t.Cleanup(e.sealer.Close)

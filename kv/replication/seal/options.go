@@ -3,7 +3,6 @@ package seal
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"time"
 
@@ -59,8 +58,7 @@ type Read struct {
 
 // Options configures a Sealer. There are no defaults.
 type Options struct {
-	Data   *store.Store
-	Logger *slog.Logger
+	Data *store.Store
 	// Background runs the background work. It may be nil.
 	Background *background.Registry
 	// Quiet is how long a shard must be unchanged to count as idle. If it is negative, nothing runs

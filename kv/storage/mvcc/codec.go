@@ -33,8 +33,6 @@ type Codec struct {
 	table *schema.Table
 	key   []keyColumn
 	rowID bool
-	// keyLen is the length of every row key, 0 when they differ.
-	keyLen int
 	// stored lists the columns of a value, by their ids.
 	stored []storedColumn
 	// cols is where each column of the table is, by ordinal.
@@ -198,9 +196,6 @@ func (c *Codec) placeInKey() {
 	end := 0
 	if c.rowID {
 		end = RowIDLen
-	}
-	if at >= 0 {
-		c.keyLen = at + end
 	}
 	for _, k := range slices.Backward(c.key) {
 		c.cols[k.ordinal].fromEnd = -1

@@ -34,8 +34,6 @@ type SlicesOptions struct {
 	Begin func() Reader
 	// Derive returns what computes the expressions of a table's indexes, and what releases that.
 	Derive func(context.Context, *schema.Table) (_ indexkey.Derive, end func(), _ error)
-	// Halted ends with the coordinator.
-	Halted context.Context
 }
 
 // Slices removes the slices of tables. It is safe for concurrent use.

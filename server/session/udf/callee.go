@@ -51,7 +51,6 @@ func (r *Runtime) routines() *routineCache {
 type callee struct {
 	function   routine.Function
 	definition *schema.Function
-	owner      schema.ObjectID
 	// args, results and relations are what the callee was made for.
 	args, results []types.Type
 	relations     []string
@@ -76,7 +75,7 @@ func (r *Runtime) findCallee(id schema.ObjectID, args, results []types.Type, rel
 	if o == nil || o.Function == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "function with OID %d does not exist", id)
 	}
-	c := &callee{definition: o.Function, owner: o.Owner, args: args, results: results, relations: relations, kind: quota.Function}
+	c := &callee{definition: o.Function, args: args, results: results, relations: relations, kind: quota.Function}
 	c.clauses = clausesOf(o.Function, o.Owner)
 	c.describe(o.Name, cache.view)
 	c.function.OID = uint32(id)

@@ -122,8 +122,6 @@ const (
 type Path struct {
 	Strict bool
 	Expr   *Item
-	// zoned says that a method may ask for the time zone of the session.
-	zoned bool
 	// patterns are the items of kind LikeRegex.
 	patterns []*Item
 }

@@ -40,7 +40,7 @@ func Parse(text string) (*Path, error) {
 	if p.tok.kind != tEnd {
 		return nil, p.unexpected()
 	}
-	path.zoned, path.patterns = p.zoned, p.patterns
+	path.patterns = p.patterns
 	return path, check(path.Expr, 0, false)
 }
 
@@ -49,8 +49,7 @@ type parser struct {
 	lexer
 	tok      token
 	depth    int
-	steps    int // operators and accessors so far
-	zoned    bool
+	steps    int     // operators and accessors so far
 	patterns []*Item // see Path
 }
 
@@ -486,7 +485,6 @@ func (p *parser) member() (*Item, error) {
 	}
 	it := &Item{Kind: method}
 	if method == Datetime {
-		p.zoned = true
 		if p.tok.kind == tString {
 			it.Left = &Item{Kind: String, Text: p.tok.text}
 			if err := p.advance(); err != nil {
