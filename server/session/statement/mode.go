@@ -18,7 +18,7 @@ type mode struct {
 
 // String is the line Mode of EXPLAIN.
 func (m mode) String() string {
-	text := [...]string{"new", "recent", "provisional"}[m.snapshot] + " snapshot, locks " + [...]string{"as written", "as read", "at commit"}[m.locks]
+	text := [...]string{"new", "recent", "provisional"}[m.snapshot] + " snapshot, locks " + [...]string{"as written", "at commit"}[m.locks]
 	if m.usesFollowers {
 		return text + ", any replica"
 	}

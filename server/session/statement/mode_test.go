@@ -57,3 +57,8 @@ func TestModesAreSafe(t *testing.T) {
 		}
 	}
 }
+
+func TestModeText(t *testing.T) {
+	require.Equal(t, "new snapshot, locks as written, any replica", chooseMode(onlyReads).String())
+	require.Equal(t, "recent snapshot, locks at commit, leaders", chooseMode(alone).String())
+}
