@@ -3,6 +3,7 @@ package summary
 import (
 	"cmp"
 	"slices"
+	"sort"
 )
 
 // Period is the times from Start up to, but not including, End.
@@ -72,6 +73,7 @@ func (h *Heartbeats) Merge(o *Heartbeats) {
 // Continue lets the last heartbeat of an earlier summary vouch for the beginning of h.
 func (h *Heartbeats) Continue(earlier *Heartbeats) {
 	if last := len(earlier.live) - 1; last >= 0 {
+		h.live = slices.Clone(h.live) // a copy of h may share it
 		h.add(Period{max(h.Covered.Start, earlier.live[last].Start), earlier.live[last].End})
 		h.settle()
 	}
@@ -91,6 +93,12 @@ func (h *Heartbeats) Live() (live []Period) {
 		}
 	}
 	return live
+}
+
+// IsLive reports whether a time lies in one of the periods that Live returns.
+func (h *Heartbeats) IsLive(time int64) bool {
+	ended := sort.Search(len(h.live), func(i int) bool { return h.live[i].End > time })
+	return ended < len(h.live) && max(h.live[ended].Start, h.Covered.Start) <= time && time < h.Covered.End
 }
 
 // Dead returns the other covered periods.

@@ -37,7 +37,7 @@ func (t *Timeline) Period(i int) Period {
 // Interpolate extends t to the bounds of its bucket. The bucket begins in the last state of prev, which may be nil.
 func (t *Timeline) Interpolate(bucket Period, prev *Timeline) {
 	if t.End = max(t.End, bucket.End); prev != nil && bucket.Start < t.Changes[0].Time {
-		t.Changes = slices.CompactFunc(slices.Insert(t.Changes, 0, Change{bucket.Start, prev.Changes[len(prev.Changes)-1].State}), isSameState)
+		t.Changes = slices.CompactFunc(append([]Change{{bucket.Start, prev.Changes[len(prev.Changes)-1].State}}, t.Changes...), isSameState)
 	}
 }
 

@@ -1,8 +1,6 @@
 package toolkit
 
 import (
-	"slices"
-
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value/summary"
@@ -61,7 +59,7 @@ func liveAt(h heartbeats, c call) (vector.Datum, error) {
 	if time < h.Covered.Start || time > h.Covered.End {
 		return vector.NullDatum, outsideCoveredTime()
 	}
-	return vector.BoolDatum(slices.ContainsFunc(h.Live(), func(p summary.Period) bool { return p.Start <= time && time < p.End })), nil
+	return vector.BoolDatum(h.IsLive(time)), nil
 }
 
 func trimTo(h heartbeats, c call) (vector.Datum, error) {

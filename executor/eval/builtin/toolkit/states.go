@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -122,10 +123,8 @@ func durationIn(t timeline, c call) (vector.Datum, error) {
 // stateAt returns the last state that has begun at or before a time.
 func stateAt(t timeline, c call) (vector.Datum, error) {
 	state := vector.NullDatum
-	for _, change := range t.Changes {
-		if change.Time <= c.arg(1).I {
-			state = stateDatum(t, change.State)
-		}
+	if begun := sort.Search(len(t.Changes), func(i int) bool { return t.Changes[i].Time > c.arg(1).I }); begun > 0 {
+		state = stateDatum(t, t.Changes[begun-1].State)
 	}
 	return state, checkStates(t, c.result == vector.Int64)
 }

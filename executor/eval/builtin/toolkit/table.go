@@ -1,6 +1,7 @@
 package toolkit
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/dejaq/fasti/executor/eval/builtin/datetime"
@@ -46,6 +47,7 @@ func (c call) emitPeriods(periods []summary.Period) (err error) {
 }
 
 // accessor computes the result for one summary of the type S, and setAccessor emits its rows.
+// An accessor must not change the memory that s refers to, because the next row may get the same s.
 type (
 	accessor[S any]    func(s S, c call) (vector.Datum, error)
 	setAccessor[S any] func(s S, c call) error
@@ -100,20 +102,28 @@ func SetEntries() kernel.SetTable {
 func add[S any](t kernel.Table, of types.ID, decode func([]byte) (S, error), byName map[string]accessor[S]) {
 	for _, s := range function.All() {
 		if f := byName[s.Name]; f != nil && len(s.Args) > 0 && s.Args[0] == of {
-			t[s.ID] = entry(decode, f)
+			t[s.ID] = kernel.Bound(func(kernel.Site) kernel.Func { return kernelOf(decode, f) })
 		}
 	}
 }
 
-func entry[S any](decode func([]byte) (S, error), f accessor[S]) kernel.Entry {
-	return kernel.Row(func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+func kernelOf[S any](decode func([]byte) (S, error), f accessor[S]) kernel.Func {
+	// Many rows may ask one long summary about their own time. A batch has few such rows, so the
+	// last summary is kept across batches. encoding is empty unless s is valid.
+	var s S
+	var encoding []byte
+	return func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 		for _, r := range rows.Selection() {
 			i, result := int(r), vector.NullDatum
 			if !args[0].IsNull(i) {
-				if err := e.Work(len(args[0].Bytes(i))); err != nil {
-					return err
+				b := args[0].Bytes(i)
+				err := e.Work(len(b))
+				if err == nil && (len(encoding) == 0 || !bytes.Equal(b, encoding)) {
+					encoding = append(encoding[:0], b...)
+					if s, err = decode(encoding); err != nil {
+						encoding = nil
+					}
 				}
-				s, err := decode(args[0].Bytes(i))
 				if err == nil {
 					result, err = f(s, call{env: e, args: args, row: i, result: out.Kind})
 				}
@@ -127,7 +137,7 @@ func entry[S any](decode func([]byte) (S, error), f accessor[S]) kernel.Entry {
 			kernel.SetDatum(out, i, rows.N, result)
 		}
 		return nil
-	})
+	}
 }
 
 // addSets is add for set-returning accessors.
