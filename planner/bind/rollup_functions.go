@@ -32,8 +32,12 @@ func (c rollupCalls) check(id function.ID, args []expr.Expr) error {
 	case sig == nil || sig.Volatility == function.Immutable || sig.Volatility == function.Stable && c.ignoresSettings(sig, args):
 		return nil
 	}
-	return sqlerr.New(sqlerr.FeatureNotSupported, "only immutable functions supported in continuous aggregate view").
+	err := sqlerr.New(sqlerr.FeatureNotSupported, "only immutable functions supported in continuous aggregate view").
 		WithDetail("The result of %s can change, for example with the time or the session's settings.", id)
+	if id == "cast(timestamp,timestamptz)" { // often implicit, so the query does not show it
+		return err.WithHint("A timestamp is used where a timestamptz is needed. Name its zone, as in ts AT TIME ZONE 'UTC'.")
+	}
+	return err
 }
 
 // ignoresSettings reports whether a stable function is immutable for these arguments. For example,
