@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Cursor is the snapshot of a query that continues after later statements have begun. It keeps the
@@ -13,18 +14,17 @@ import (
 type Cursor struct {
 	t     *Txn
 	state Suspended
-	// locksRows says that the query has FOR UPDATE or the like. It then skips the rows in nesting.log from firstChange on.
-	locksRows   bool
+	// locked has the storages whose rows the query locks. It skips the rows in nesting.log from firstChange on.
+	locked      []schema.TableID
 	firstChange int
 }
 
-// OpenCursor records the snapshot of the current statement.
-func (t *Txn) OpenCursor(locksRows bool) *Cursor {
-	c := &Cursor{t: t, locksRows: locksRows, firstChange: len(t.nesting.log)}
+// OpenCursor records the snapshot of the current statement, which locks rows of some storages.
+func (t *Txn) OpenCursor(locked []schema.TableID) *Cursor {
+	c := &Cursor{t: t, locked: locked, firstChange: len(t.nesting.log)}
 	c.record()
-	if t.nesting.cursors++; locksRows {
-		t.nesting.writers++
-	}
+	t.nesting.cursors++
+	t.nesting.locked = append(t.nesting.locked, locked...)
 	return c
 }
 
@@ -71,7 +71,11 @@ func (c *Cursor) Renew(ctx context.Context) error {
 
 // Close releases the snapshot. It must be called once.
 func (c *Cursor) Close() {
-	if c.t.nesting.cursors--; c.locksRows {
-		c.t.nesting.writers--
+	n := &c.t.nesting
+	n.cursors--
+	for _, storage := range c.locked {
+		if i := slices.Index(n.locked, storage); i >= 0 {
+			n.locked = slices.Delete(n.locked, i, i+1)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
@@ -30,12 +31,13 @@ type Suspended struct {
 // nesting is what a transaction keeps about its suspended statements.
 type nesting struct {
 	// depth counts the suspended statements, and writers those that may yet update or delete rows.
-	// The cursors that lock rows count as writers too.
 	depth, writers int
-	// cursors counts the open Cursors.
+	// cursors counts the open Cursors, and locked has the Cursor.locked of each.
 	cursors int
-	// While writers > 0, log records the rows that are updated or deleted. newest maps a locator to
-	// the length of the log after its last entry. The current statement began at log[firstChange].
+	locked  []schema.TableID
+	// log records the rows that are updated or deleted: all while writers > 0, and else those of locked.
+	// newest maps a locator to the length of the log after its last entry. The current statement began
+	// at log[firstChange].
 	log         []rowChange
 	newest      map[string]int
 	firstChange int
@@ -119,7 +121,7 @@ func (t *Txn) ForgetDescriptors() {
 
 // beginStatement starts the part of the log that belongs to a new statement.
 func (n *nesting) beginStatement() {
-	if n.writers == 0 {
+	if n.writers == 0 && len(n.locked) == 0 {
 		n.log, n.newest = nil, nil
 	}
 	n.firstChange = len(n.log)
@@ -156,9 +158,10 @@ func (n *nesting) cut(length int) {
 }
 
 // noteChanges precedes an update or delete of rows. It fails if an inner statement has changed one
-// of them, and records them if an outer statement may want to change them later.
-func (n *nesting) noteChanges(locators *vector.Vector, rows []uint16, deleting bool) error {
-	if n.writers == 0 && len(n.log) == 0 {
+// of them, and records them if an outer statement may want to change them later, or a cursor to lock them.
+func (n *nesting) noteChanges(storage schema.TableID, locators *vector.Vector, rows []uint16, deleting bool) error {
+	records := n.writers > 0 || slices.Contains(n.locked, storage)
+	if !records && len(n.log) == 0 {
 		return nil
 	}
 	for _, row := range rows {
@@ -167,7 +170,7 @@ func (n *nesting) noteChanges(locators *vector.Vector, rows []uint16, deleting b
 		if previous > n.firstChange {
 			return &SelfModifiedError{Deleting: deleting}
 		}
-		if n.writers > 0 {
+		if records {
 			if n.newest == nil {
 				n.newest = map[string]int{}
 			}

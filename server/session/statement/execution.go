@@ -96,7 +96,7 @@ func (r *Runner) open(ctx context.Context, req Request, p *Plan, how *Opening) (
 		return nil, err
 	}
 	if e.onDemand != nil {
-		e.onDemand.snapshot = r.Tx.txn.OpenCursor(p.Locks != "")
+		e.onDemand.snapshot = r.Tx.txn.OpenCursor(lockedStorages(p))
 	}
 	if req.Origin == FromFunction {
 		r.Tx.frame.plan = p.Prepared // the body of a loop runs statements while the plan is open

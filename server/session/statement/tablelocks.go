@@ -80,6 +80,21 @@ func appendPartitions(list []target, n physical.Node, m tablelock.Mode) []target
 	return list
 }
 
+// lockedStorages returns the storages in which a query may lock rows, whatever its parameters are.
+func lockedStorages(p *Plan) (storages []schema.TableID) {
+	if p.Locks == "" {
+		return nil
+	}
+	for _, x := range appendTargets(nil, p.Plan) {
+		if x.pruned == nil {
+			storages = append(storages, x.storage)
+		} else {
+			x.pruned.Walk(func(t *physical.PartitionTree) { storages = append(storages, t.Table.Storage()) })
+		}
+	}
+	return storages
+}
+
 // lockTargets comes before a plan's snapshot, so that a statement which waits for LOCK TABLE sees what the
 // holder commits. If the holder has changed a table, the snapshot shows that the plan is outdated.
 func (r *Runner) lockTargets(ctx context.Context, p *Plan) error {
