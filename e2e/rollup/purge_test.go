@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -163,11 +164,7 @@ func TestPurgeAwaitsWriters(t *testing.T) {
 	purger, writer := suite.Connect(t), suite.Connect(t)
 	script(t, writer, readings+"BEGIN\nINSERT INTO r VALUES ('2024-01-02', 1, 1000)")
 	script(t, purger, "BEGIN\nDELETE FROM r WHERE ts < '2024-01-03 00:00+00'")
-	done := make(chan error, 1)
-	go func() {
-		_, err := purger.Exec(t.Context(), "COMMIT")
-		done <- err
-	}()
+	done := inBackground(t, purger, "COMMIT")
 	time.Sleep(500 * time.Millisecond) // a commit that did not wait would usually have ended by then
 	script(t, writer, "COMMIT")
 	require.NoError(t, <-done)
@@ -186,11 +183,7 @@ func TestConcurrentPurges(t *testing.T) {
 		"BEGIN; WITH gone AS (" + purge + " RETURNING 1) SELECT count(*) FROM gone; COMMIT",
 	} {
 		script(t, first, readings+"BEGIN\nDELETE FROM r WHERE dev = 1 AND ts < '2024-01-03'")
-		done := make(chan error, 1)
-		go func() {
-			_, err := second.Exec(t.Context(), sql)
-			done <- err
-		}()
+		done := inBackground(t, second, sql)
 		time.Sleep(500 * time.Millisecond) // the second has usually come to its wait by then
 		script(t, first, "COMMIT")
 		require.NoError(t, <-done)
@@ -207,11 +200,7 @@ func TestPurgeFindsDeadlock(t *testing.T) {
 	const purge = "DELETE FROM r WHERE ts BETWEEN '2000-01-01' AND '2024-01-02 23:00+00'"
 	for _, end := range []string{"COMMIT", "SELECT drop_chunks('r', timestamptz '2024-01-09')"} {
 		script(t, first, readings+"SET lock_timeout = '20s'\nBEGIN\n"+purge)
-		done := make(chan error, 1)
-		go func() {
-			_, err := second.Exec(t.Context(), "BEGIN; "+purge+"; COMMIT")
-			done <- err
-		}()
+		done := inBackground(t, second, "BEGIN; "+purge+"; COMMIT")
 		fastitest.AwaitValue(t, suite.DSN(), "SELECT count(*)::text FROM pg_locks WHERE NOT granted", "1")
 		script(t, first, end+" -- 40P01\nROLLBACK")
 		require.NoError(t, <-done)
@@ -228,13 +217,19 @@ func TestPurgeGivesWay(t *testing.T) {
 	script(t, first, readings+`SELECT add_continuous_aggregate_policy('c', interval '3 days', NULL, interval '1 hour')
 		BEGIN; DELETE FROM r WHERE dev = 1 AND ts < '2024-01-03'`)
 	script(t, second, "SET lock_timeout = '20s'\nBEGIN; DELETE FROM r WHERE dev = 9; COMMIT -- 40P01")
-	done := make(chan error, 1)
-	go func() {
-		_, err := second.Exec(t.Context(), "BEGIN; DELETE FROM r WHERE dev = 9; COMMIT")
-		done <- err
-	}()
+	done := inBackground(t, second, "BEGIN; DELETE FROM r WHERE dev = 9; COMMIT")
 	fastitest.AwaitValue(t, suite.DSN(), "SELECT count(*)::text FROM pg_locks WHERE NOT granted", "1")
 	script(t, first, "COMMIT")
 	require.NoError(t, <-done)
 	script(t, first, sums[1:]+"432 504")
+}
+
+// inBackground runs a statement that is going to wait, and returns a channel for its error.
+func inBackground(t *testing.T, conn *pgx.Conn, sql string) <-chan error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := conn.Exec(t.Context(), sql)
+		done <- err
+	}()
+	return done
 }
