@@ -44,7 +44,11 @@ var acceptedDifferences = []acceptedDifference{
 		page: "transactions.md", sentence: "Plain reads take no table lock",
 		applies: func(_ *lockStep, d *divergence) bool {
 			cause := d.postgres[len(d.steps)-1]["cause "+d.session()]
-			return d.want() == waits && onlyForReaders.MatchString(cause) ||
+			// In PostgreSQL, the lock of an earlier read also lets a transaction pass those that wait for it.
+			first := d.released()
+			hasPassed := first != "" && first != d.session() && len(d.transaction(d.session())) > 2 &&
+				strings.HasPrefix(d.postgres[len(d.steps)-2]["cause "+first], "(AccessExclusiveLock,AccessShareLock)")
+			return d.want() == waits && onlyForReaders.MatchString(cause) || d.got() == waits && hasPassed ||
 				d.want() == "ERROR 55P03" && d.got() == "LOCK TABLE" && d.isAbout(`ACCESS EXCLUSIVE`)
 		},
 	},
@@ -69,11 +73,8 @@ var acceptedDifferences = []acceptedDifference{
 		page: "transactions.md", sentence: "A writer may queue behind a waiting `LOCK TABLE` or DDL for only a second.",
 		// A cluster does not report that wait, and on a single node the program may take longer.
 		applies: func(_ *lockStep, d *divergence) bool {
-			const locksTable = `^(LOCK|CREATE INDEX|COMMENT|ALTER)`
-			first := d.released()
-			mayHold := func(name string) bool { return name != first && d.isInTransaction(name, locksTable) }
-			return d.want() == waits && first != "" && first != d.session() && d.isInTransaction(first, locksTable) &&
-				forTable.MatchString(d.postgres[len(d.steps)-1]["cause "+d.session()]) && !slices.ContainsFunc(sessionNames, mayHold)
+			seen := d.postgres[len(d.steps)-1]
+			return d.want() == waits && forTable.MatchString(seen["cause "+d.session()]) && seen["queued "+d.session()] == "(t)"
 		},
 	},
 	{

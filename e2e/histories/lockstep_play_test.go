@@ -259,7 +259,7 @@ func (f *performance) settle(name string, o observation, grace time.Duration) {
 		}
 		if time.Since(began) >= grace && f.look("SELECT pg_blocking_pids(%d) && ARRAY[%s]", a.conn.PID(), strings.Join(pids, ",")) == "(t)" {
 			if o["answer "+name] = waits; !f.isFasti {
-				o["cause "+name] = f.look(causeQuery, a.conn.PID())
+				o["cause "+name], o["queued "+name] = f.look(causeQuery, a.conn.PID()), f.look(queuedQuery, a.conn.PID())
 			}
 			return
 		}
@@ -275,6 +275,9 @@ func (f *performance) settle(name string, o observation, grace time.Duration) {
 const causeQuery = `SELECT DISTINCT w.mode, h.mode FROM pg_locks w LEFT JOIN pg_locks h ON w.locktype = 'relation' AND h.relation = w.relation AND h.pid <> w.pid
 	AND h.mode <> 'SIReadLock'
 	WHERE w.pid = %d AND NOT w.granted`
+
+// queuedQuery tells them whether a process waits only behind others that wait too.
+const queuedQuery = `SELECT bool_and(pg_blocking_pids(blocker) <> '{}') FROM unnest(pg_blocking_pids(%d)) blocker`
 
 func (o observation) set(aspect, value string) {
 	if value != "" {
