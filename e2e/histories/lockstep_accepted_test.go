@@ -95,6 +95,21 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "Their reads also wait for such DDL.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			return d.got() == waits && d.level(d.session()) == "SERIALIZABLE" && strings.Contains(d.schema[1], "PARTITION BY") &&
+				d.isInAnyTransaction(`^(CREATE INDEX ON|ALTER TABLE) jobs`)
+		},
+	},
+	{
+		page: "transactions.md", sentence: "`ON CONFLICT DO NOTHING` may have skipped a row by then, whose key becomes free during the wait.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			isDeletion := func(s step) bool { return strings.Contains(s.sql, "DELETE") || strings.Contains(s.sql, "SET id =") }
+			return d.released() == d.session() && d.isAbout(severalRows) && d.isAbout(`DO NOTHING`) && !isFailure(d.got()) &&
+				slices.ContainsFunc(d.steps[d.began(d.session())+1:], isDeletion)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "An `UPDATE` that moves a row to another slice waits for `FOR KEY SHARE` locks on it.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			isStronger := d.aspect == "strengths jobs" || d.got() == waits
@@ -136,6 +151,14 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "A foreign key that is NULL takes no lock on the table that it refers to.",
+		applies: func(_ *lockStep, d *divergence) bool {
+			isNull := func(name string) bool { return d.isInTransaction(name, `INTO jobs`) } // inserts leave u out
+			return (d.want() == waits || d.want() == "ERROR 55P03") && d.hasFeature("FOREIGN KEY (u)") && slices.ContainsFunc(sessionNames, isNull) &&
+				d.isInAnyTransaction(`^(LOCK TABLE marks IN (ACCESS )?EXCLUSIVE|ALTER TABLE marks)`)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "A key can be removed once the rows that referred to it are gone, even if the snapshot still has them.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			return d.level(d.session()) != "" && d.want() == "ERROR 40001" && d.hasFeature("FOREIGN KEY") && d.hasOverlappedCommit() &&
@@ -145,8 +168,7 @@ var acceptedDifferences = []acceptedDifference{
 	{
 		page: "triggers.md", sentence: "Deferred triggers fire before the deferred foreign keys are checked.",
 		applies: func(_ *lockStep, d *divergence) bool {
-			return d.hasFeature("CONSTRAINT TRIGGER") && d.hasFeature("DEFERRABLE") && d.isAbout(`^COMMIT|SET CONSTRAINTS`) &&
-				d.want() == "ERROR 23503" && d.got() == "ERROR 23514"
+			return d.hasFeature("CONSTRAINT TRIGGER") && d.hasFeature("DEFERRABLE") && d.want() == "ERROR 23503" && d.got() == "ERROR 23514"
 		},
 	},
 	{

@@ -592,7 +592,7 @@ func (w *table) duplicateAt(dup *replica.DuplicateKeyError) error {
 			}
 		}
 	}
-	if w.everArbiter[id] {
+	if w.everArbiter[id] || w.rerunsUpsert() {
 		return &ConflictError{Table: w.tbl}
 	}
 	return e

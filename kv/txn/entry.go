@@ -188,7 +188,7 @@ func (w *table) judge(own *keySet, seek *remotescan.Prober, cols []*vector.Vecto
 				key := w.entryKey(i, r)
 				switch own.set(key, true) {
 				case keyLive:
-					return w.entryTaken(x, cols, int(r), false)
+					return w.entryTaken(x, cols, int(r))
 				case keyRemoved:
 					continue
 				}
@@ -200,8 +200,13 @@ func (w *table) judge(own *keySet, seek *remotescan.Prober, cols []*vector.Vecto
 				if err != nil {
 					return err
 				}
-				if ok && len(value) > 0 {
-					return w.entryTaken(x, cols, int(r), true)
+				// ON CONFLICT has not seen a row that is newer than the snapshot. That row may also have the key of an
+				// arbiter, so the statement must look again before it reports a duplicate.
+				isUnseen := w.arbiters[x.ID] || len(w.arbiters) > 0 && ts > w.t.Snapshot.readTS || w.rerunsUpsert()
+				if ok && len(value) > 0 && w.inserting && isUnseen {
+					return w.t.RowLocks.overtaken(&ConflictError{Table: w.tbl})
+				} else if ok && len(value) > 0 {
+					return w.entryTaken(x, cols, int(r))
 				}
 				if ok {
 					if err := w.reuseKey(ts); err != nil {
@@ -230,17 +235,11 @@ func (w *table) entryHome(ctx context.Context, x *indexkey.Index, at layout.Plac
 	return h, w.resolve(ctx, []*target{h})
 }
 
-// entryTaken returns the error for a row of a batch whose unique key another row has. others says that
-// the other row is not one of this transaction's.
-func (w *table) entryTaken(x *indexkey.Index, cols []*vector.Vector, row int, others bool) error {
+// entryTaken returns the error for a row of a batch whose unique key another row has.
+func (w *table) entryTaken(x *indexkey.Index, cols []*vector.Vector, row int) error {
 	var ds []vector.Datum
 	for _, k := range x.Fields {
 		ds = append(ds, vector.At(cols[k.Column], row))
-	}
-	// ON CONFLICT has looked for this key and not found it, so another transaction has inserted it since. The statement must
-	// see that row.
-	if others && w.inserting && w.arbiters[x.ID] {
-		return w.t.RowLocks.overtaken(&ConflictError{Table: w.tbl})
 	}
 	return &DuplicateKeyError{Table: w.tbl, Index: x.Index, Key: ds, Row: row, InBatch: true}
 }

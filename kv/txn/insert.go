@@ -554,11 +554,15 @@ func (w *table) duplicate(row int) *DuplicateKeyError {
 // when the statement looked for it.
 func (w *table) taken(row int) error {
 	d := w.duplicate(row)
-	if w.arbiters[0] && w.inserting {
+	if w.inserting && (w.arbiters[0] || w.rerunsUpsert()) {
 		return w.t.RowLocks.overtaken(&ConflictError{Table: d.Table, Key: d.Key})
 	}
 	return d
 }
+
+// rerunsUpsert reports whether a statement with ON CONFLICT holds no locks, and runs again with them after a conflict.
+// Only that run can tell whether the row that has taken one of its unique keys has also taken an arbiter's.
+func (w *table) rerunsUpsert() bool { return len(w.everArbiter) > 0 && w.t.CallerRetries && !w.t.Early }
 
 // keyDatums decodes the row key of a primary key; nil when the table has none.
 func keyDatums(c *mvcc.Codec, rowKey []byte) []vector.Datum {

@@ -320,6 +320,8 @@ func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*ta
 	isWrite := m == tablelock.RowExclusive
 	switch {
 	case w == nil || w.undone:
+	case t.RowLocks.statement.cursor != nil: // it only locks rows, so any descriptor since its DECLARE serves
+		return w, nil
 	// The transaction has only locked rows so far. It needs a stronger lock on the table now, or may take the newer
 	// descriptor.
 	case !w.isWritten && (isWrite || w.tbl.Version != tbl.Version):
@@ -338,8 +340,9 @@ func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*ta
 		}
 		err := t.lockTable(ctx, tbl.Storage(), m, t.level, t.lockWait(true))
 		// DDL may have committed since the statement began, perhaps while it waited for the lock. Its plan
-		// may then be for an older definition of the table.
-		if err == nil && t.db.tables.Changed.Since(tbl.Storage(), t.Snapshot.changes) {
+		// may then be for an older definition of the table. A cursor has had its lock since before its snapshot,
+		// and the DDL that this lock lets pass leaves the rows and their keys alone.
+		if err == nil && t.RowLocks.statement.cursor == nil && t.db.tables.Changed.Since(tbl.Storage(), t.Snapshot.changes) {
 			err = ErrTableGone
 		}
 		if err != nil {
