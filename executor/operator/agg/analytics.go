@@ -1,10 +1,13 @@
 package agg
 
 import (
+	"math"
+
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/executor/base/hash"
 	"github.com/dejaq/fasti/executor/eval/builtin/datetime"
+	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -125,6 +128,14 @@ func distinctAdder(t types.Type) func(*summary.Distinct, []*vector.Vector, int) 
 			key = append(key[:0], value.Text(t, vector.At(v, row), settings)...)
 		case v.Kind == vector.Int32: // a column may be widened between two summaries
 			key = keys.AppendInt64(key[:0], int64(v.I32[row]))
+		case v.Kind == vector.Float64:
+			key = appendFloatKey(key[:0], v.F64[row])
+		case t.ID == types.Numeric:
+			n, err := decimal.Decode(v.Bytes(row))
+			if err != nil {
+				return err
+			}
+			key = appendNumericKey(key[:0], n)
 		case hash.Normalizes(t):
 			key = hash.AppendNormal(key[:0], t, v.Bytes(row), nil)
 		default:
@@ -132,4 +143,23 @@ func distinctAdder(t types.Type) func(*summary.Distinct, []*vector.Vector, int) 
 		}
 		return d.Add(buckets, xxhash.Sum64(key))
 	}
+}
+
+// appendFloatKey gives a whole number the key of an integer, which it may have been before its column was widened.
+func appendFloatKey(dst []byte, f float64) []byte {
+	if f == math.Trunc(f) && f >= math.MinInt64 && f < math.MaxInt64 {
+		return keys.AppendInt64(dst, int64(f))
+	}
+	return keys.AppendFloat64(dst, f)
+}
+
+// appendNumericKey gives n the key of the integer or the float that equals it, if there is one.
+func appendNumericKey(dst []byte, n decimal.Decimal) []byte {
+	if whole, ok := n.Int64(); ok && decimal.FromInt64(whole).Cmp(n) == 0 {
+		return keys.AppendInt64(dst, whole)
+	}
+	if f, ok := n.Float64(); ok && decimal.FromFloat64(f).Cmp(n) == 0 {
+		return appendFloatKey(dst, f)
+	}
+	return n.EncodeKey(dst)
 }
