@@ -87,6 +87,15 @@ func TestMapping(t *testing.T) {
 			c.expect(fmt.Sprintf("SELECT array_agg(v ORDER BY v) FROM %q", table), want)
 		}
 	})
+	run("an undropped table beside its successor", func(c client) {
+		c.post(204, inSeconds+"&db=live", "disk v=1 1")
+		c.post(204, inSeconds+"&db=staging", "disk v=2 1")
+		c.exec(`DROP TABLE "staging.disk"`)
+		c.post(204, inSeconds+"&db=staging", "disk v=3 2")
+		c.exec(`SELECT fasti.undrop('"staging.disk"', 'disk_old')`)
+		c.post(204, inSeconds+"&db=staging", "disk v=4 3")
+		c.expect(`SELECT (SELECT sum(v) FROM disk_old), sum(v) FROM "staging.disk"`, "2|7")
+	})
 	run("a user's table for a second database", func(c client) {
 		c.post(204, inSeconds+"&db=live", "mem v=1 1")
 		c.exec(`CREATE TABLE "a.mem" (time timestamptz, v float8); CREATE TABLE "b.mem" (LIKE mem INCLUDING ALL)`)

@@ -2,12 +2,14 @@ package load
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/protocol/point"
 )
 
 const (
@@ -65,7 +67,12 @@ func (w *Writers) tablesWithMeasurement(view *catalog.View, namespace, measureme
 		m = &mappedTables{view.TablesRev(), map[[2]string][]*schema.Table{}}
 		for _, t := range view.Tables() {
 			if key := [2]string{t.Namespace, t.Mapping.Measurement}; key[1] != "" {
-				m.tables[key] = append(m.tables[key], t)
+				// A table under its usual name comes first, so that an old one which returns beside it takes no points.
+				at := len(m.tables[key])
+				if t.Name == point.Shorten(t.Mapping.Origin+"."+key[1]) || t.Name == schema.Folded(key[1]) {
+					at = 0
+				}
+				m.tables[key] = slices.Insert(m.tables[key], at, t)
 			}
 		}
 		w.mapped.Store(view.DatabaseID(), m)
