@@ -23,11 +23,11 @@ const (
 	archiveOf = "archive_of"
 )
 
-// readsArchive reports whether t calls read_parquet. A user's function of that name takes precedence.
+// readsArchive reports whether t calls read_parquet. A user's function of that name on the search path takes precedence.
 func (b *Binder) readsArchive(t *ast.FuncRef) bool {
 	name := t.Funcs[0].Name.Parts
-	return len(t.Funcs) == 1 && len(name) == 1 && name[0] == readParquet && b.View() != nil &&
-		!slices.ContainsFunc(b.View().Objects(schema.FunctionObject), func(o *schema.Object) bool { return o.Name == readParquet })
+	isNamed := slices.Equal(name, []string{readParquet}) || slices.Equal(name, []string{"pg_catalog", readParquet})
+	return len(t.Funcs) == 1 && isNamed && b.View() != nil && len(b.routinesNamed(t.Funcs[0])) == 0
 }
 
 // archiveFolder checks the arguments of read_parquet, and returns the folder and the table that they name.
