@@ -50,13 +50,31 @@ func TestReadParquet(t *testing.T) {
 		psql(t, dsn, "ALTER TABLE cpu ADD note text DEFAULT 'secret'", dropBefore(2),
 			"ALTER TABLE cpu DROP note", "ALTER TABLE cpu ADD note text NOT NULL DEFAULT 'new'", "ALTER TABLE cpu ALTER n TYPE numeric", dropBefore(3),
 			"ALTER TABLE cpu RENAME n TO m", "ALTER TABLE cpu RENAME TO other")
-		expect(t, "|276\nnew|852", "SELECT note, sum(m) FROM "+archived+" GROUP BY 1 ORDER BY 2")
-		expect(t, "24", "SELECT count(*) FROM "+archived+" WHERE note IS NULL")
+		expect(t, "new|1128", "SELECT note, sum(m) FROM "+archived+" GROUP BY 1 ORDER BY 2")
 		psql(t, dsn, "ALTER TABLE other RENAME TO cpu", "ALTER TABLE cpu ALTER note DROP DEFAULT, ALTER note TYPE int USING length(note)")
 		refuses(t, dsn, `column "note" was converted since the file was written`, "SELECT note FROM "+archived)
 		psql(t, dsn, "ALTER TABLE cpu ALTER note TYPE numeric", "UPDATE cpu SET note = 1e12", dropBefore(4), "UPDATE cpu SET note = 1", "ALTER TABLE cpu ALTER note TYPE int")
 		archived += " WHERE ts >= '2020-01-03 00:00+00'"
 		refuses(t, dsn, `column "note": a value does not fit the column's present type (SQLSTATE 42804)`, "SELECT note FROM "+archived)
+	})
+	run("added columns", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, dropBefore(2), "SET TimeZone = 'Asia/Tokyo'",
+			"ALTER TABLE cpu ADD hidden bool DEFAULT true, ADD s text DEFAULT '', ADD none int DEFAULT nullif(1, 1), ADD at timestamptz DEFAULT now()",
+			"ALTER TABLE cpu ADD x numeric DEFAULT 1.75, ADD list int[] DEFAULT '{1}', ADD drawn float8 DEFAULT random()", // which rewrites the rows
+			"ALTER TABLE cpu ALTER hidden SET DEFAULT false, ALTER x TYPE numeric(3, 1), ALTER at TYPE timestamp", dropBefore(3))
+		const values = "SELECT DISTINCT hidden, s, none, at, x, list FROM "
+		expect(t, psql(t, dsn, values+"cpu"), values+archived)
+		expect(t, "48|24", "SELECT count(s), count(drawn) FROM "+archived)
+		psql(t, dsn, "CREATE ROLE visitor", "GRANT SELECT ON cpu TO visitor", "ALTER TABLE cpu ENABLE ROW LEVEL SECURITY",
+			"CREATE POLICY shown ON cpu USING (hidden IS NOT TRUE)")
+		expect(t, "0", "SET ROLE visitor", "SELECT count(*) FROM "+archived)
+	})
+	run("a user's function of that name", func(t *testing.T, archived, _ string) {
+		psql(t, dsn, dropBefore(2), "CREATE VIEW old AS SELECT count(*) FROM "+archived, "CREATE SCHEMA mine",
+			"CREATE FUNCTION mine.read_parquet(text, union_by_name bool, archive_of text DEFAULT '') RETURNS int RETURN 7")
+		expect(t, "24", "SELECT count(*) FROM "+archived)
+		expect(t, "24\n1\n24", "SET search_path = public, mine", "TABLE old", "SELECT count(*) FROM "+archived, "SELECT count(*) FROM pg_catalog."+archived)
+		psql(t, dsn, "DROP SCHEMA mine CASCADE")
 	})
 	run("converted values", func(t *testing.T, archived, _ string) {
 		psql(t, dsn, "CREATE TYPE mood AS ENUM ('sad', 'glad')",
@@ -217,7 +235,7 @@ func TestRestoredTableFindsItsArchive(t *testing.T) {
 	psql(t, dsn, createCPU, "CREATE TYPE mood AS ENUM ('sad')", "ALTER TABLE cpu ADD m mood DEFAULT 'sad', ADD unit int DEFAULT 1, ADD price int DEFAULT 2, ADD x int DEFAULT 3")
 	folder := psql(t, dsn, archiveTo("cpu", first))
 	psql(t, dsn, "ALTER TABLE cpu ADD price_new int DEFAULT 4, ADD y int DEFAULT 5, ADD again int DEFAULT 6", dropBefore(3),
-		"ALTER TABLE cpu DROP price, DROP again", "ALTER TABLE cpu RENAME price_new TO price", "ALTER TABLE cpu ADD again int",
+		"ALTER TABLE cpu DROP price, DROP again", "ALTER TABLE cpu RENAME price_new TO price", "ALTER TABLE cpu ADD again int, ADD later int DEFAULT 7",
 		"ALTER TABLE cpu RENAME x TO z", "ALTER TABLE cpu RENAME y TO x", "ALTER TABLE cpu RENAME z TO y")
 	psql(t, dsn, "ALTER TYPE mood RENAME VALUE 'sad' TO 'low'", "ALTER TABLE cpu ALTER unit TYPE int USING unit * 1000",
 		"CREATE VIEW a_view AS SELECT n, m FROM read_parquet('"+folder+"/*.parquet')",
@@ -236,7 +254,7 @@ func TestRestoredTableFindsItsArchive(t *testing.T) {
 		refuses(t, dsn, "no superuser has called", "TABLE a_view")
 		require.Equal(t, folder, psql(t, dsn, archiveTo("moved.other", first, ", take_over => true")))
 		require.Equal(t, "48|low", psql(t, dsn, "REFRESH MATERIALIZED VIEW a_total", "TABLE a_total"))
-		require.Equal(t, "4|5|3|", psql(t, dsn, "SELECT DISTINCT price, x, y, again FROM read_parquet('"+folder+"/*.parquet')"))
+		require.Equal(t, "4|5|3||7", psql(t, dsn, "SELECT DISTINCT price, x, y, again, later FROM read_parquet('"+folder+"/*.parquet')"))
 		refuses(t, dsn, "42804", "SELECT unit FROM read_parquet('"+folder+"/*.parquet')")
 	}
 }

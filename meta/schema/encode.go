@@ -232,6 +232,8 @@ func (v *Conversion) fields(c *codec) {
 	c.text(3, &v.To)
 	c.flag(4, &v.IsCast)
 	c.flag(5, &v.IsExact)
+	c.text(6, &v.AddedAs)
+	c.text(7, &v.Value)
 }
 
 // typeOID is the OID of a user's type or domain, if there is one.

@@ -109,6 +109,10 @@ type Conversion struct {
 	// IsCast marks a cast that is repeated by reading the text of a value as the new type. One that IsExact keeps that text.
 	IsCast  bool `json:"cast,omitempty"`
 	IsExact bool `json:"exact,omitempty"`
+	// AddedAs is the type with which ADD COLUMN gave all rows one value, and Value is the text of that value. Only a
+	// column's first conversion can have them.
+	AddedAs string `json:"added_as,omitempty"`
+	Value   string `json:"value,omitempty"`
 }
 
 // FirstArchiveKey returns the ArchiveKey of a column that had none when its table began to write files of that origin.

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -137,19 +138,23 @@ func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
 		return err
 	}
 	at := slices.Index(c.Plan.Change.Tables, r.table)
-	if b.settleRowKey(r); r.anew {
+	b.settleRowKey(r)
+	t := r.table
+	for i, col := range t.Columns {
+		// A rewrite stores the value in the rows, but archived files need it too.
+		v := r.values[col.ID]
+		isArchived := v != nil && r.old.ColumnByID(col.ID) < 0 && col.ArchiveKey != "" && expr.VolatilityOf(v) != function.Volatile
+		if isArchived || v != nil && !r.anew {
+			c.Plan.Missing = append(c.Plan.Missing, physical.MissingValue{Table: at, Column: i, Value: v})
+		}
+	}
+	if r.anew {
 		r.table.OrderedKeys = false
 		b.keepFormer(r)
 		w, err := b.rewrite(r)
 		w.Table = at
 		c.Plan.Rewrites = append(c.Plan.Rewrites, w)
 		return err
-	}
-	t := r.table
-	for i := range t.Columns {
-		if v := r.values[t.Columns[i].ID]; v != nil {
-			c.Plan.Missing = append(c.Plan.Missing, physical.MissingValue{Table: at, Column: i, Value: v})
-		}
 	}
 	for _, k := range r.rules {
 		if cond, ok := ordinalColumns(r.old, k.cond); ok && k.err.Code == sqlerr.NotNullViolation && b.isRuledOut(r.old, cond) {

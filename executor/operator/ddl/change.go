@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // Build makes the operators of a plan that reads in the statement's transaction.
@@ -86,6 +87,9 @@ func withMissing(q *op.Context, n *physical.Change) (*schema.Change, error) {
 		}
 		col := &change.Tables[m.Table].Columns[m.Column]
 		col.Missing = mvcc.EncodeMissing(col.Type, d)
+		if t := col.Type.Base(); col.ArchiveKey != "" && !d.Null {
+			col.Conversions = []schema.Conversion{{AddedAs: t.String(), Value: value.Text(t, d, value.Default())}}
+		}
 	}
 	return &change, nil
 }

@@ -24,9 +24,10 @@ import (
 // because the caller may have no right to see that row.
 var ErrType = errors.New("a value does not fit the column's present type")
 
-// Wanted asks for a column of the file in a type. The Column -1 gives NULLs.
+// Wanted asks for a column of the file in a type. The Column -1 gives Absent in each row, or else NULL.
 type Wanted struct {
 	Column int
+	Absent *vector.Datum
 	Type   types.Type
 	// Convert turns the text of a stored value into one of Type. If it is nil, the text is parsed.
 	Convert func(text string) (vector.Datum, error)
@@ -119,6 +120,7 @@ type Group struct {
 
 // cursor is the position in the pages of one column. pages is nil for a column that the file lacks.
 type cursor struct {
+	absent *vector.Datum
 	*node
 	t        types.Type
 	convert  func(string) (vector.Datum, error)
@@ -138,7 +140,7 @@ func (r *Reader) OpenGroup(group int, wanted []Wanted) (_ *Group, err error) {
 	g := &Group{columns: make([]cursor, len(wanted)), left: rows.NumRows(), rowBytes: 1}
 	for i, w := range wanted {
 		c := &g.columns[i]
-		if c.t, c.convert = w.Type, w.Convert; w.Column < 0 {
+		if c.t, c.convert, c.absent = w.Type, w.Convert, w.Absent; w.Column < 0 {
 			continue
 		}
 		if c.node, c.isNative = r.source(w); c.isNested() {
@@ -208,6 +210,8 @@ func (c *cursor) read(out *decoded, rows int) (*vector.Vector, error) {
 		done, v.Len, c.row, c.value = done+n, v.Len+present, c.row+n, c.value+present
 	}
 	switch {
+	case c.absent != nil:
+		return vector.ConstOf(kind, *c.absent, rows), nil
 	case v.Len == 0:
 		return vector.ConstOf(kind, vector.NullDatum, rows), nil
 	case out.converted.Len() > 0:

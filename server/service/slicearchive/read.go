@@ -260,9 +260,10 @@ func (r *fileReader) openFile() (err error) {
 			if isOwn && id == c.ID || !isOwn && key == c.ArchiveKey {
 				w.Column = i
 				w.Convert, err = converter(stored.Type, description.Conversions[i], c, r.q.Values.Zones)
-				break
+				return w, err
 			}
 		}
+		w.Absent, err = addedValue(c, r.q.Values.Zones)
 		return w, err
 	}
 	r.wanted, r.nextGroup, r.buffered = r.wanted[:0], 0, min(int64(buffer*columns), r.file.Bytes)
@@ -283,6 +284,26 @@ func (r *fileReader) openFile() (err error) {
 		r.wanted = append(r.wanted, w)
 	}
 	return nil
+}
+
+// addedValue returns the value of c in the rows that are older than that column.
+func addedValue(c *schema.Column, zones *value.Zones) (*vector.Datum, error) {
+	if len(c.Conversions) == 0 || c.Conversions[0].AddedAs == "" {
+		return nil, nil
+	}
+	added := c.Conversions[0]
+	convert, err := converter(added.AddedAs, c.Conversions[:1], c, zones)
+	if err != nil {
+		return nil, err
+	}
+	if convert == nil {
+		convert = func(text string) (vector.Datum, error) { return value.Parse(c.Type.Base(), text, value.Default()) }
+	}
+	d, err := convert(added.Value)
+	if err != nil {
+		return nil, parquetfile.ErrType
+	}
+	return &d, nil
 }
 
 // converter returns the function that repeats the conversions of c which a file has missed, or nil if there are none.
