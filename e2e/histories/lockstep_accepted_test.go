@@ -151,6 +151,15 @@ var acceptedDifferences = []acceptedDifference{
 		},
 	},
 	{
+		page: "transactions.md", sentence: "A rollback to a savepoint frees the rows that were changed since, also under savepoints that have been released.",
+		// PostgreSQL then waits for the whole transaction.
+		applies: func(_ *lockStep, d *divergence) bool {
+			last := d.steps[len(d.steps)-1]
+			hasRolledBack := strings.HasPrefix(last.sql, "ROLLBACK TO") || d.postgres[len(d.steps)-1]["status "+last.session] == "E"
+			return d.want() == waits && d.released() == d.session() && hasRolledBack && d.isInTransaction(last.session, `^RELEASE`)
+		},
+	},
+	{
 		page: "transactions.md", sentence: "A foreign key that is NULL takes no lock on the table that it refers to.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			isNull := func(name string) bool { return d.isInTransaction(name, `INTO jobs`) } // inserts leave u out
@@ -267,7 +276,8 @@ var acceptedDifferences = []acceptedDifference{
 		page: "transactions.md", sentence: "It keeps the locks that it has taken, even that of a row which is gone.",
 		applies: func(_ *lockStep, d *divergence) bool {
 			isStronger := d.kind() == "locks" || d.kind() == "strengths" || d.got() == waits || d.got() == "ERROR 55P03"
-			return isStronger && slices.ContainsFunc(sessionNames, d.hasWaited)
+			hasFetched := d.isInAnyTransaction(`^DECLARE.* FOR (UPDATE|NO|SHARE|KEY)`) && d.isInAnyTransaction(`^FETCH`) && d.isAbout(`INTO|SET id =`)
+			return isStronger && (slices.ContainsFunc(sessionNames, d.hasWaited) || hasFetched)
 		},
 	},
 	{
