@@ -367,7 +367,7 @@ func postpone(n logical.Node, p *logical.Project, late func(output int) bool, ca
 
 // sorted reports whether a column is a sort key already.
 func sorted(keys []physical.SortKey, id int) bool {
-	return slices.ContainsFunc(keys, func(k physical.SortKey) bool { return k.Expr.(expr.Column).Index == id })
+	return slices.ContainsFunc(keys, func(k physical.SortKey) bool { return k.Expr.(expr.Column).Index == id }) //nolint:errcheck // the keys are columns of the select list
 }
 
 // sortable makes an untyped output that ORDER BY names text.
