@@ -63,5 +63,7 @@ var headMutants = []mutant{
 	}},
 	{"heads: a scan by key returns other series", scanModel, []edit{
 		{"kv/scan/colscan/source.go", "c.searchRows = 0", "c.searchRows += 0"},
+		// A scan of one lead value searches small shards too, for speed. That alone would keep the result right.
+		{"kv/scan/colscan/window.go", " || c.seeker.wantsOne() && sh.Sorted && c.ordered(h)", ""},
 	}},
 }
