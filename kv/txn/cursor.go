@@ -43,16 +43,13 @@ func (c *Cursor) Enter() {
 	c.t.RowLocks.statement.cursor = c
 }
 
-// skipOwnChanges removes the rows from held[from:] that the transaction has updated or deleted since the cursor was
-// opened. A query that locks rows must not return versions that are no longer current. c may be nil.
-func (c *Cursor) skipOwnChanges(locators *vector.Vector, held []uint16, from int) []uint16 {
-	if c == nil {
-		return held
-	}
-	kept := slices.DeleteFunc(held[from:], func(row uint16) bool {
+// skips returns a test for the rows that the transaction has updated or deleted since the cursor was opened. A query
+// that locks rows must not return versions that are no longer current. It must not lock them either, because a lock
+// that is stronger than that of the change would hold up the foreign keys of other transactions.
+func (c *Cursor) skips(locators *vector.Vector) func(row uint16) bool {
+	return func(row uint16) bool {
 		return !locators.IsNull(int(row)) && c.t.nesting.newest[string(locators.Bytes(int(row)))] > c.firstChange
-	})
-	return held[:from+len(kept)]
+	}
 }
 
 // Renew moves an entered cursor to a new snapshot, after a changed row has made it Outdated. Unlike

@@ -92,10 +92,13 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 		return held, err
 	}
 	w.lockedRows = true
-	sel, cursor, from := rows.Selection(), t.RowLocks.statement.cursor, len(held)
+	sel := rows.Selection()
+	if cursor := t.RowLocks.statement.cursor; cursor != nil {
+		sel = slices.DeleteFunc(slices.Clone(sel), cursor.skips(locators))
+	}
 	if wait == replica.SkipLocked {
 		held, _, err = w.lockAvailable(ctx, locators, sel, nil, s, held)
-		return cursor.skipOwnChanges(locators, held, from), err
+		return held, err
 	}
 	k := locker{w: w, wait: wait, strength: s, only: true}
 	var at located
@@ -113,7 +116,7 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 	if err := k.flush(ctx); err != nil {
 		return held, err
 	}
-	return cursor.skipOwnChanges(locators, append(held, sel...), from), nil
+	return append(held, sel...), nil
 }
 
 // LockFirst locks the first available rows, at most limit of them, and skips rows as Lock does with
@@ -127,9 +130,16 @@ func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector
 		return held, 0, err
 	}
 	w.lockedRows = true
-	from := len(held)
-	held, tried, err = w.lockFirst(ctx, locators, rows, s, limit, held)
-	return t.RowLocks.statement.cursor.skipOwnChanges(locators, held, from), tried, err
+	if cursor := t.RowLocks.statement.cursor; cursor != nil {
+		// Only the rows before a skipped one are offered, so that tried still counts from the first row.
+		switch skipped := slices.IndexFunc(rows, cursor.skips(locators)); {
+		case skipped == 0:
+			return held, 1, nil
+		case skipped > 0:
+			rows = rows[:skipped]
+		}
+	}
+	return w.lockFirst(ctx, locators, rows, s, limit, held)
 }
 
 func (w *table) lockFirst(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength, limit int, held []uint16) (_ []uint16, tried int, err error) {
