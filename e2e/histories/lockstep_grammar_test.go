@@ -279,10 +279,14 @@ func dealWeighted(g *generator, list []weighted) (templates []string) {
 
 var innerLockClause = regexp.MustCompile(`FOR (UPDATE|NO KEY UPDATE|SHARE|KEY SHARE)( SKIP LOCKED| NOWAIT)? ` + regexp.QuoteMeta(innerLockMark))
 
-// drawSQL expands the template of some steps. Those that write get no inner locks, because such a subquery in
-// PostgreSQL misses the rows that its own statement happens to have changed so far.
+// drawSQL expands the template of some steps.
 func drawSQL(g *generator, template string) string {
-	sql := g.statement(template)
+	return withoutInnerLocks(g.statement(template))
+}
+
+// withoutInnerLocks removes the inner locks from a statement that writes. Such a subquery in PostgreSQL misses the rows
+// that its own statement happens to have changed so far.
+func withoutInnerLocks(sql string) string {
 	if writesRows.MatchString(sql) {
 		return innerLockClause.ReplaceAllString(sql, "")
 	}

@@ -51,13 +51,17 @@ func TestNestedWork(t *testing.T) {
 			"INSERT INTO marks SELECT g, g % 3, g * 5 % 7 FROM generate_series(1, 8) g",
 			"CREATE INDEX ON jobs (q, id); CREATE INDEX ON jobs (n, id)", "VACUUM ANALYZE jobs, marks")
 		g := newNestedGenerator(seed)
+		g.macros["innerlock"] = stepMacros["innerlock"]
 		for range workStatements {
 			d := g.draw("<statement>")
 			theirPlan, few := planOf(t, theirs, d)
 			if theirPlan == nil || few > fewRows || !strings.Contains(d.sql, "jobs") {
 				continue
 			}
-			want, got := undone(t, theirs, d, ""), undone(t, ours, d, "")
+			// No other session holds a lock, so Fasti's result with the inner locks must be PostgreSQL's without them.
+			plain := d
+			plain.sql = withoutInnerLocks(d.sql)
+			want, got := undone(t, theirs, plain, ""), undone(t, ours, d, "")
 			if want[len(want)-1] == "57014" {
 				continue
 			}
