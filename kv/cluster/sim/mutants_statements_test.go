@@ -12,7 +12,7 @@ var statementMutants = []mutant{
 	{"a request that commits nothing is not confirmed", relianceScenarios, []edit{
 		{"kv/txn/reliance.go", "len(c.taken) > 0\n\treturn r.Confirm()", "len(c.taken) > 0\n\treturn nil"},
 	}},
-	{"a request commits at the timestamp of another oracle", relianceScenarios, []edit{
+	{"a request commits at the timestamp of another oracle", [2]string{"kv/replication/replica", "TestCommitNamesOracleTerm"}, []edit{
 		{"kv/replication/replica/commit.go", "err == nil && c.oracleTerm != 0", "err == nil && c.oracleTerm != 0 && false"},
 	}},
 	{"a request commits in two phases at the timestamp of another oracle", [2]string{"kv/cluster/sim", "TestRelianceInTwoPhases"}, []edit{

@@ -381,6 +381,29 @@ func TestSchemaCheck(t *testing.T) {
 	}
 }
 
+// A commit that stands for the confirmation of the oracle's term fails unless its timestamp comes from that term.
+func TestCommitNamesOracleTerm(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(0, 1)
+	n.SetGuard(schemaFunc(func(int64, []TableVersion) error { return nil }))
+	commit := func(term uint64, key string) error {
+		_, err := n.g(1).Committer().Commit(ctx, CommitRequest{Write: n.write(n.ids.Next(), insert(key, "1")), OracleTerm: term})
+		return err
+	}
+	system := n.Group(schema.SystemGroup)
+	eventually(t, "a manager", func() bool { return system.Serving() != 0 })
+	term := system.Serving()
+	require.ErrorIs(t, commit(term, "a"), ErrLocksLost, "a timestamp beyond the bound is from a later term")
+
+	require.NoError(t, system.RaiseBound(ctx, term, mvcc.MaxTimestamp))
+	require.NoError(t, commit(term, "a"))
+
+	n.nextTerm(int(schema.SystemGroup))
+	require.ErrorIs(t, commit(term, "b"), ErrLocksLost)
+	require.Empty(t, n.get(1, n.oracle.now(), "b"))
+}
+
 type schemaFunc func(rev int64, tables []TableVersion) error
 
 func (f schemaFunc) Check(_ context.Context, rev int64, _ TxnID, tables []TableVersion, _ []HeldLocks) error {
