@@ -16,8 +16,10 @@ import (
 // back. They then differ from dates by an offset. This file keeps that pace, and a record of the offsets.
 
 const (
-	// maxStep is the largest step backward for which timestamps stand still, and the least change of an offset.
+	// maxStep is the largest step backward for which timestamps stand still. Within a term, half of it begins a new offset.
 	maxStep = 5 * time.Second
+	// offsetNoise is how much two readings of one offset differ by their rounding.
+	offsetNoise = 2 * time.Millisecond
 	// MaxAhead is how far timestamps can be ahead of dates without an offset, because of the bound and of bookings.
 	MaxAhead = ahead + MaxLead + maxStep
 	// observeEvery is how often a busy oracle compares timestamps with dates.
@@ -54,6 +56,15 @@ type era struct {
 	Leap int64 `json:",omitzero"`
 	// Resumed is the first timestamp of a term that began with the era, or 0. Any time may have passed before it.
 	Resumed schema.Timestamp `json:",omitzero"`
+}
+
+// at returns the timestamp of a date by the era's offset. The date may precede the oldest era of the record.
+func (e era) at(date int64) schema.Timestamp {
+	moment := LastOfMillisecond(time.UnixMilli(date + e.Offset))
+	if date+e.Offset >= e.From && moment < e.Resumed {
+		return e.Resumed - 1 // the clock has resumed below the last commits of the term before
+	}
+	return moment
 }
 
 // stop is a period in which a booking may have stopped the clock.
@@ -119,7 +130,12 @@ func (o *Oracle) observe(now, elapsed int64) {
 	if len(t.Eras) == 0 {
 		t.Eras = []era{{}}
 	}
-	if change := offset - t.Eras[len(t.Eras)-1].Offset; max(change, -change) > maxStep.Milliseconds()/2 {
+	ignored := maxStep / 2
+	// A clock in doubt goes on from its stored time, so it loses each downtime, however short.
+	if t.resumed != 0 && offset != 0 {
+		ignored = offsetNoise
+	}
+	if change := offset - t.Eras[len(t.Eras)-1].Offset; max(change, -change) > ignored.Milliseconds() {
 		t.Eras = append(t.Eras[max(0, len(t.Eras)+1-maxEras):], era{now, offset, now - elapsed - t.lastPace, t.resumed})
 		t.isUnsaved.Store(true)
 	}
@@ -253,7 +269,11 @@ func (t *timeline) downtime(i int) (from, to int64) {
 	if to = e.From - e.Offset; e.Resumed == 0 || i == 0 {
 		return to, to
 	}
-	return millisOf(uint64(e.Resumed)) - t.Eras[i-1].Offset, to
+	// Resumed is a bound, which was ahead of the timestamps in use. So a small overlap is no step backward.
+	if from = millisOf(uint64(e.Resumed)) - t.Eras[i-1].Offset; from-to <= maxStep.Milliseconds() {
+		from = min(from, to)
+	}
+	return from, to
 }
 
 // findDate returns the only timestamp that belongs to a date, or Ambiguous.
@@ -263,13 +283,14 @@ func (t *timeline) findDate(date, now int64) schema.Timestamp {
 		end := now + MaxAhead.Milliseconds()
 		if i+1 < len(t.Eras) {
 			if end = t.Eras[i+1].From; t.Eras[i+1].Resumed != 0 {
-				end = millisOf(uint64(t.Eras[i+1].Resumed))
+				stopped, _ := t.downtime(i + 1)
+				end = stopped + e.Offset
 			} else {
 				end -= t.Eras[i+1].Leap
 			}
 		}
 		if e.From <= date+e.Offset && date+e.Offset < end {
-			found = append(found, LastOfMillisecond(time.UnixMilli(date+e.Offset)))
+			found = append(found, e.at(date))
 		} else if from, to := t.downtime(i); from <= date && date < to {
 			whileOff = append(whileOff, e.Resumed-1) // nothing has changed while the node was off
 		}
@@ -298,5 +319,5 @@ func (t *timeline) walkBack(date int64) schema.Timestamp {
 			return e.Resumed - 1
 		}
 	}
-	return LastOfMillisecond(time.UnixMilli(date + t.Eras[i].Offset))
+	return t.Eras[i].at(date)
 }

@@ -123,3 +123,48 @@ func TestIntervalsAcrossGaps(t *testing.T) {
 		require.Equal(t, resumed-1, ts)
 	})
 }
+
+// A clock in doubt goes on from its stored time, so even a short stop changes the offset.
+func TestShortStopInDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var saved atomic.Value
+		fs := store.MemFS()
+		start := func(epoch uint64, lag time.Duration) *node {
+			n := open(t, fs, epoch, func() time.Time { return time.Now().Add(-lag) })
+			n.KeepTimeline(Timeline{
+				Date: time.Now,
+				Load: func(context.Context) ([]byte, error) { record, _ := saved.Load().([]byte); return record, nil },
+				Save: func(_ context.Context, record []byte) error { saved.Store(record); return nil },
+			})
+			return n
+		}
+		const doubt, downtime, unstored = 72 * time.Hour, time.Second, time.Second
+		n := start(1, doubt)
+		after := func(d time.Duration) (time.Time, schema.Timestamp) {
+			time.Sleep(d)
+			ts, _, err := n.Now(t.Context(), 1)
+			require.NoError(t, err)
+			return time.Now(), ts
+		}
+		before := func(moment schema.Timestamp) int64 {
+			ts, err := n.Before(t.Context(), moment)
+			require.NoError(t, err)
+			return millisOf(uint64(ts))
+		}
+		after(0)
+		firstDate, first := after(time.Minute)
+		synctest.Wait()
+		n.close(t)
+		time.Sleep(downtime)
+
+		n = start(2, doubt+downtime+unstored)
+		defer n.close(t)
+		startDate, _ := after(0)
+		secondDate, second := after(time.Minute)
+		after(time.Minute)
+		require.Equal(t, millisOf(uint64(second)), before(LastOfMillisecond(secondDate)))
+		require.Equal(t, millisOf(uint64(first)), before(LastOfMillisecond(firstDate)))
+		require.Equal(t, millisOf(uint64(first)), before(Ago(LastOfMillisecond(firstDate))))
+		require.GreaterOrEqual(t, before(LastOfMillisecond(startDate)), millisOf(uint64(first)), "the start shows the commits before the stop")
+	})
+}
