@@ -91,11 +91,7 @@ func (r *Runner) version() string {
 
 // system returns the system tables as the next statement reads them.
 func (r *Runner) system() *syscat.Reader {
-	view := r.Tx.View()
-	if r.Tx.catalog == nil && r.Tx.frame.shown != nil {
-		view = r.Tx.frame.shown
-	}
-	reader := r.Engine.System.Reader(view, r.host.Catalog())
+	reader := r.Engine.System.Reader(r.Tx.statementView(), r.host.Catalog())
 	reader.InTransactionBlock = r.Tx.HasOtherStatements()
 	if r.Tx.txn != nil {
 		reader.Statement = r.Tx.txn.Snapshot.OfStatement()

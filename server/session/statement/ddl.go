@@ -35,6 +35,14 @@ func (tx *Transaction) View() *catalog.View {
 	return r.Engine.Catalog.View().In(r.databaseID)
 }
 
+// statementView is View without what others have committed since the statement took its snapshot.
+func (tx *Transaction) statementView() *catalog.View {
+	if tx.catalog == nil && tx.frame.shown != nil {
+		return tx.frame.shown
+	}
+	return tx.View()
+}
+
 // RefreshCatalog lets the open transaction see what others have committed in the catalog.
 func (tx *Transaction) RefreshCatalog(ctx context.Context) error {
 	if tx.catalog == nil {

@@ -34,7 +34,8 @@ func (r *Runner) checkNotReplaced(p *Plan) error {
 		if a.Need&(schema.Select|schema.Update|schema.Delete) == 0 {
 			continue
 		}
-		for _, t := range tablesOf(r.Tx.View(), a) {
+		// The newest catalog may lack a table that the statement still reads, because it was dropped a moment ago.
+		for _, t := range tablesOf(r.Tx.statementView(), a) {
 			// A table or storage that is not committed is the transaction's own. The scans refuse a later Since themselves.
 			now := committed.TableByID(t.ID)
 			// Either the name now means another table than the one that was read, or the table has got other rows at once.
